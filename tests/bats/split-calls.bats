@@ -65,6 +65,17 @@ loses() {
     stdout_has "apart from the random numbers of dropout"
 }
 
+# The round trips of a split take 0.2 s.  It saves 1 s of one call, and nothing of the other.
+@test "by the real clock a long call is split, and a short one stays whole" {
+    real_times
+    script_shares 1:1
+    alone long_and_short
+    expect 0 run -r run -n 2 -p "$restless" --net 1:delay=30 "${command[@]}"
+    equals_alone
+    stdout_has "last rows: 4 8"
+    stdout_has "result: $verdict"
+}
+
 # bats test_tags=extra
 @test "three workers split calls, also under accelerate and torch.compile" {
     splits 3 epoch_loss gan structured sequence_first other_data prepared compiled

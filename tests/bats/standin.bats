@@ -13,7 +13,7 @@ trained_on() { diff <(printf '%s\n' "$@") <(head -qn 1 model-*); }
 
 have_equal_models() { cmp <(tail -n 1 model-0) <(tail -n 1 model-1); }
 
-# bats test_tags=plain,extra
+# bats test_tags=plain
 @test "the stand-in has the memory, waits, copies and errors of CUDA" {
     need_standin
     CUDA_VISIBLE_DEVICES=1,-1,0 STANDIN_MEMORY=0,1048576 STANDIN_FLOPS=1e6 \
@@ -34,11 +34,17 @@ have_equal_models() { cmp <(tail -n 1 model-0) <(tail -n 1 model-1); }
     have_equal_models
 }
 
-# bats test_tags=heavy,live,extra
-@test "float16 with a GradScaler equals the script alone, whatever the shares" {
+# bats test_tags=heavy,live
+@test "float16 with a GradScaler equals the script alone, through a resume with other groups" {
     need_standin
-    passes 2 'standin_train.py --half' -p "$restless"
+    expect 0 run -r run -p "$restless" --gpu-groups 0+1,1 -- \
+        "$python" "$programs/standin_train.py" --half --stop
+    have_passed 0
+    expect 0 run --resume run --gpu-groups 1,1+0
+    have_passed 2
+    trained_on 'stand-in 1' 'stand-in 1'
     have_equal_models
+    run -1 grep 'share one card' run/log
 }
 
 # bats test_tags=heavy,live,extra
@@ -57,19 +63,19 @@ have_equal_models() { cmp <(tail -n 1 model-0) <(tail -n 1 model-1); }
     json_true run/summary.json '.verdict.steps | .cut == 2 and .compared > 0'
 }
 
-# bats test_tags=heavy,live,extra
-@test "bsp: devices that can and cannot pin memory equal one process" {
+# bats test_tags=heavy,live
+@test "bsp: devices that can and cannot pin memory equal one process, also in a group" {
     need_standin
-    STANDIN_PIN=all,none passes 2 'standin_train.py --dealt' -p bsp
+    STANDIN_PIN=all,none passes 2 'standin_train.py --dealt' -p bsp --gpu-groups 0+1,1
     trained_on 'stand-in 0' 'stand-in 1'
     each_batch_once 3 5
 }
 
-# bats test_tags=heavy,live,extra
-@test "a killed worker is replaced on its device, and ends with the same model" {
+# bats test_tags=heavy,live
+@test "a killed worker is replaced on its two devices, from a worker that has one" {
     need_standin
     STANDIN_PIN=writable passes 2 'standin_train.py --kill' -p "$restless" \
-        --on-worker-loss replace
+        --gpu-groups 0,1+0 --on-worker-loss replace
     trained_on 'stand-in 0' 'stand-in 1'
     have_equal_models
     json_true run/summary.json '.workers_lost == 1 and .samples == 240'
@@ -88,13 +94,13 @@ have_equal_models() { cmp <(tail -n 1 model-0) <(tail -n 1 model-1); }
     json_true run/summary.json '.workers_lost == 1 and .routes.hosts == 2'
 }
 
-# bats test_tags=heavy,live,extra
+# bats test_tags=heavy,live
 @test "loaders serve a default device, strides stay, and a capture is refused" {
     need_standin
     passes 2 standin_habits.py -p "$restless"
 }
 
-# bats test_tags=heavy,live,extra
+# bats test_tags=heavy,live
 @test "gradients of 16 bits pass a small ring, and cuda may be the default device" {
     need_standin
     STANDIN_PIN=all,none passes 2 'narrow.py cuda' -p balance --net 1:delay=1
@@ -136,33 +142,7 @@ have_equal_models() { cmp <(tail -n 1 model-0) <(tail -n 1 model-1); }
         --on-worker-loss replace
 }
 
-# bats test_tags=heavy,live,extra
-@test "several devices: a run with a scaler resumes with other groups" {
-    need_standin
-    expect 0 run -r run -p "$restless" --gpu-groups 0+1,1 -- \
-        "$python" "$programs/standin_train.py" --half --stop
-    have_passed 0
-    expect 0 run --resume run --gpu-groups 1,1+0
-    have_passed 2
-    trained_on 'stand-in 1' 'stand-in 1'
-    run -1 grep 'share one card' run/log
-}
-
-# bats test_tags=heavy,live,extra
-@test "several devices: a replacement takes the state of a worker with one" {
-    need_standin
-    passes 2 'standin_train.py --kill' -p "$restless" --gpu-groups 0,0+1 \
-        --on-worker-loss replace
-    have_equal_models
-}
-
-# bats test_tags=heavy,live,extra
-@test "several devices: bsp equals one process" {
-    need_standin
-    passes 2 'standin_train.py --dealt' -p bsp --gpu-groups 0+1,1
-}
-
-# bats test_tags=heavy,live,extra
+# bats test_tags=heavy,live
 @test "several devices: sums are made during the backward pass" {
     need_standin
     passes 2 standin_buckets.py -p balance --gpu-groups 0+1,1

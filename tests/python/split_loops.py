@@ -613,6 +613,24 @@ def slow_loader():
     return fit(layers(), batches=load(6, collate_fn=collate))
 
 
+def long_and_short():
+    """Prints how many rows each of two modules has computed last."""
+    def make_timed(i, row_seconds):
+        def forward(self, x):
+            n_rows[i] = len(x)
+            time.sleep(row_seconds * len(x))  # which stands for a card's work
+            return self.inner(x)
+        return Wrapper(forward, nn.Linear(4, 3))
+
+    n_rows = memoryview(bytearray(2))  # see own_loops.counts
+    result = fit(
+        nn.ModuleList([make_timed(0, 0.12), make_timed(1, 0)]),
+        lambda model, x, y: F.cross_entropy(model[0](x) + model[1](x), y),
+        itertools.islice(load(8), 3))
+    print("last rows:", *n_rows)
+    return result
+
+
 def couples_later():
     def forward(self, x):
         return self.inner(x - x.mean(0) * (self.step > 8))
