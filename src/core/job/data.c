@@ -10,7 +10,7 @@
 #include "core/job/fit.h"
 #include "core/job/models/models.h"
 #include "data/sets/archive.h"
-#include "data/sets/formats/csv_encoding.h"
+#include "data/sets/csv_encoding.h"
 #include "data/sets/kind.h"
 #include "data/sets/rules.h"
 #include "data/sets/windows.h"

@@ -13,7 +13,7 @@
 #include "core/job/job.h"
 #include "data/sets/archive.h"
 #include "data/sets/catalogue.h"
-#include "data/sets/formats/csv_encoding.h"
+#include "data/sets/csv_encoding.h"
 #include "data/sets/formats/npy_samples.h"
 #include "data/sets/formats/raw.h"
 #include "data/sets/formats/text_guess.h"

@@ -7,6 +7,7 @@ libebsp_a_SOURCES += \
 	src/data/sets/augment.c src/data/sets/augment.h \
 	src/data/sets/catalogue.c src/data/sets/catalogue.h \
 	src/data/sets/contact_sheet.c src/data/sets/contact_sheet.h \
+	src/data/sets/csv_encoding.c src/data/sets/csv_encoding.h \
 	src/data/sets/cursors.c src/data/sets/cursors.h \
 	src/data/sets/dataset.c src/data/sets/dataset.h \
 	src/data/sets/hold_out.c \
@@ -29,7 +30,6 @@ libebsp_a_SOURCES += \
 	src/data/sets/formats/csv_warning.c src/data/sets/formats/csv_warning.h \
 	src/data/sets/formats/columns.c src/data/sets/formats/columns.h \
 	src/data/sets/formats/csv.c \
-	src/data/sets/formats/csv_encoding.c src/data/sets/formats/csv_encoding.h \
 	src/data/sets/formats/csv_fill.c \
 	src/data/sets/formats/csv_impl.h \
 	src/data/sets/formats/csv_survey.c \

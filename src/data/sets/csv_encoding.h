@@ -2,8 +2,8 @@
 /* The guess at the encoding of a table.  It is made once, for a new job, and
  * becomes its key "encoding", because the versions of uchardet differ and every
  * worker and later session must read the same samples. */
-#ifndef EBSP_DATA_SETS_FORMATS_CSV_ENCODING_H
-#define EBSP_DATA_SETS_FORMATS_CSV_ENCODING_H
+#ifndef EBSP_DATA_SETS_CSV_ENCODING_H
+#define EBSP_DATA_SETS_CSV_ENCODING_H
 
 #include "base/json.h"
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "data/sets/formats/csv_encoding.h"
+#include "data/sets/csv_encoding.h"
 
 #include "base/buf.h"
 #include "base/err.h"
