@@ -13,7 +13,7 @@ import sys
 import traceback
 from pathlib import Path
 from types import CodeType, FrameType, ModuleType
-from typing import Iterable, Iterator, NamedTuple, Tuple
+from typing import Iterable, Iterator, Tuple
 
 from . import _locations
 from ._digest import digest
@@ -28,17 +28,6 @@ _ADVISED = "('EBSP_RANK', '0') == '0'"
 _NAMES_OF_LOCALS = {"locals", "vars"}
 
 Site = Tuple[Tuple[int, int], ...]  # see find_site
-
-
-class Use(NamedTuple):
-    """A way in which a script uses the len() of a variable or an attribute."""
-
-    divides: bool
-    endings: tuple[str, ...] = (")",)  # of the text of that call
-
-
-LENGTH, DIVISION = Use(False), Use(True)
-DIVISION_BY_SAMPLES = Use(True, (".dataset)", ".sampler)"))
 
 
 @functools.lru_cache(maxsize=None)
@@ -179,33 +168,31 @@ def keeps_locals(code: CodeType) -> bool:
                             for x in ast.iter_child_nodes(user))
 
 
-def find_divisor(node: ast.AST) -> ast.expr | None:
+def _find_divisor(node: ast.AST) -> ast.expr | None:
     if isinstance(getattr(node, "op", None), (ast.Div, ast.FloorDiv)):
         return getattr(node, "right", None) or getattr(node, "value", None)
     return None
 
 
-def is_length(node: ast.AST | None) -> bool:
-    """Whether it is the len() of a variable or of an attribute."""
-    return (isinstance(node, ast.Call) and isinstance(node.func, ast.Name)
-            and node.func.id == "len" and len(node.args) == 1
-            and isinstance(node.args[0], (ast.Name, ast.Attribute)))
-
-
 @functools.lru_cache(maxsize=None)
-def _list_uses(file: str, use: Use) -> dict[int, str]:
-    """Their texts, by line."""
-    nodes = (find_divisor(x) if use.divides else x for x in list_nodes(file))
-    return {x.lineno: text for x in nodes
-            if isinstance(x, ast.Call) and is_length(x)
-            if (text := ast.unparse(x)).endswith(use.endings)}
+def _list_divisions(file: str, is_by_samples: bool) -> dict[int, str]:
+    """The text of each divisor that is the len() of a variable or of an
+    attribute, by its line."""
+    endings = (".dataset)", ".sampler)") if is_by_samples else (")",)
+    return {x.lineno: text for x in map(_find_divisor, list_nodes(file))
+            if isinstance(x, ast.Call) and getattr(x.func, "id", "") == "len"
+            and len(x.args) == 1
+            and isinstance(x.args[0], (ast.Name, ast.Attribute))
+            and (text := ast.unparse(x)).endswith(endings)}
 
 
-def find_use(caller: FrameType, use: Use) -> str | None:
-    """Names the place at which a script takes the length of an epoch. list()
-    takes it, too, so the line of the call decides."""
+def find_division(caller: FrameType, is_by_samples: bool) -> str | None:
+    """Names the place at which a script divides by the length of an epoch.
+    list() takes that length, too, so the line of the call decides."""
+    if is_library(caller):
+        return None
     file, number = caller.f_code.co_filename, caller.f_lineno
-    text = not is_library(caller) and _list_uses(file, use).get(number)
+    text = _list_divisions(file, is_by_samples).get(number)
     return f"{file}:{number}: {text}" if text else None
 
 

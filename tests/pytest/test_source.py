@@ -5,7 +5,6 @@ import sys
 import pytest
 
 from ebsp import _process, _script
-from ebsp._dealt import watch
 
 
 @pytest.fixture
@@ -41,40 +40,22 @@ def test_a_call_counts_that_the_source_does_not_show(script):
     assert _process.tells_workers_apart()
 
 
-def execute(script, text, **names):
-    script.write_text(text)
-    exec(compile(text, str(script), "exec"), names)
-
-
 @pytest.mark.parametrize("line, expected", [
-    ("list(x)  # 1 / len(x)", [False, False, False]),
-    ("len(x) / 2", [True, False, False]),
-    ("n = 1; n /= len(x)", [True, True, False]),
-    ("1 / len(x.dataset)", [True, True, True])])
+    ("list(x)  # 1 / len(x)", [False, False]),
+    ("len(x) / 2", [False, False]),
+    ("n = 1; n /= len(x)", [True, False]),
+    ("1 / len(x.dataset)", [True, True])])
 def test_a_division_by_a_length_is_found(script, line, expected):
     class Loader(list):
         dataset = property(lambda self: self)
 
         def __len__(self):
             caller = sys._getframe(1)
-            found[:] = [bool(_script.find_use(caller, x)) for x in uses]
+            found[:] = [bool(_script.find_division(caller, is_by_samples))
+                        for is_by_samples in (False, True)]
             return 1
 
     found = []
-    uses = _script.LENGTH, _script.DIVISION, _script.DIVISION_BY_SAMPLES
-    execute(script, line, x=Loader())
+    script.write_text(line)
+    exec(compile(line, str(script), "exec"), {"x": Loader()})
     assert found == expected
-
-
-def test_only_divisions_before_an_evaluation_are_named(script, monkeypatch):
-    places = []
-    monkeypatch.setattr(watch, "_warn_of_length", places.append)
-    execute(script, """\
-def train():
-    check(sys._getframe(), data)
-    1 / len(data), 1 / size, 1 / other
-    if False:
-        with torch.no_grad():
-            1 / len(data)
-train()""", check=watch.check_divisions, sys=sys, data="abc", size=3, other=2)
-    assert places == [f"{script}:3: len(data)", f"{script}:3: size"]

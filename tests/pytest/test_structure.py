@@ -345,7 +345,7 @@ def test_no_more_places_search_the_heap():
 
 
 def test_no_more_modules_parse_source():
-    assert len(list_users("ast tokenize list_nodes find_use")) <= 6
+    assert len(list_users("ast tokenize list_nodes find_division")) <= 6
 
 
 def test_the_scan_of_commands_does_not_grow():

@@ -51,9 +51,10 @@ def test_a_substitute_is_the_loader_itself_without_gradients():
                                              *flags)))
     assert isinstance(joined, type(loader))
     assert (next(iter(joined)), len(joined)) == (__file__, 2)
+    assert joined.dataset == range(2)
     with torch.no_grad():
         assert (next(iter(joined)), joined.dataset) == (0, range(2))
-    assert calls == [(__file__, False, True), (__file__, True, False)]
+    assert calls == [(__file__, False), (__file__, True)]
 
 
 def test_a_substitute_passes_a_setting_on_to_an_iterable():

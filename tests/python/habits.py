@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Habits that mean something else in a run get a warning. For two workers."""
 import copy
-import sys
 import warnings
 
 import torch
@@ -13,7 +12,6 @@ from common import passed, refused, warned
 from ebsp._dealt import loop
 from ebsp._dealt.torch import strays, watch
 from ebsp._dealt.torch.table import DealtTable
-from ebsp._dealt.watch import check_divisions
 
 model = torch.nn.Linear(1, 1)
 model.register_buffer("bank", torch.zeros(4, 2))
@@ -50,13 +48,7 @@ with warned(r"next\(iter\(loader\)\) will fail"):
     next(iter(loader))
     list(steps())
 
-with warned(r"habits.py:\d+: len\(loader\) counts an epoch of all"):
-    assert len(loader) == 12
-with warned(r"len\(loader.dataset\) counts an epoch of all"):
-    assert 12 / len(loader.dataset) == 1
-with torch.no_grad():
-    assert 12 / len(loader) == 1
-
+assert len(loader) == len(loader.dataset) == 12
 unused = len(list(loader))
 with warned("goes on after the 6 epochs") as caught:
     assert not list(loader)
@@ -67,19 +59,6 @@ with refused("while not ebsp.over"):
     while True:
         list(loader)
 
-
-size, other = 12, 5
-
-
-def report():
-    check_divisions(sys._getframe(), data)
-    return 1 / len(data), 1 / size, 1 / other
-
-
-with warned(r"len\(data\) counts an epoch") as caught:
-    report()
-assert [str(w.message).split()[1] for w in caught.warnings] == ["len(data)",
-                                                                "size"]
 weight = torch.nn.Parameter(torch.arange(3.0))
 found = [weight.detach().clone(), weight.detach(), torch.ones(3), weight]
 assert list(map(id, strays._find_copies([weight], found))) == [id(found[0])]

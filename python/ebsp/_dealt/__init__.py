@@ -7,7 +7,7 @@ pace, and the run holds the model. Only the subfolders know PyTorch.
     sources.py  where mini-batches come from
     worker.py   pushes and orders
     means.py    ebsp.mean
-    watch.py    loops that mean something else in a worker
+    watch.py    notices a loop that makes no step
     arrays.py   a model of NumPy arrays
     steps/      whole steps, for a program that joins by itself
 """

@@ -2,16 +2,13 @@
 """The loop rules: what an iteration gets, and when an epoch ends."""
 from __future__ import annotations
 
-import sys
 from time import monotonic_ns
 from typing import Any, Iterator
 
 from .. import _abi
 from .._error import Error, exit_now, warn
 from .._process import is_replacement
-from .._script import LENGTH
 from .sources import Source
-from .watch import check_length
 from .worker import Worker
 
 # After the run, more empty epochs than this come from a loop without an end.
@@ -43,8 +40,6 @@ class Loop:
         """The mini-batches of an epoch, of all workers together."""
         if not self.worker.client.start.batches:
             raise TypeError("a worker's own data have no length")
-        if self.worker.client.memory.workers > 1:
-            check_length(sys._getframe(1), LENGTH)
         return int(self.worker.client.start.batches)
 
     def __iter__(self) -> Iterator[Any]:

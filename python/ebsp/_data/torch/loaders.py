@@ -85,20 +85,20 @@ def make_proxy(loader: Any, **methods: object) -> Any:
 
 def substitute(
         loader: Any, train: Callable[[FrameType], Iterator[Any]],
-        on_length: Callable[[FrameType, bool, bool], None] | None = None,
+        on_length: Callable[[FrameType, bool], None] | None = None,
         **methods: object) -> Any:
     """An object like `loader` that gives the mini-batches of `train` while the
     script trains, and its own under torch.no_grad().
 
     Both functions get the frame of the script. `on_length` is called where
-    that may take the length of an epoch. It is also told whether the length
-    counts samples, and whether the last iteration was one of `train`. The
-    object gets the further `methods`, too."""
+    that may take the length of an epoch after an iteration of `train`, and is
+    told whether the length counts samples. The object gets the further
+    `methods`, too."""
     has_trained = False
 
     def note_length(is_of_samples: bool) -> None:
-        if on_length:
-            on_length(sys._getframe(2), is_of_samples, has_trained)
+        if on_length and has_trained:
+            on_length(sys._getframe(2), is_of_samples)
 
     def watched(name: str) -> property:
         def get(_: object) -> Any:

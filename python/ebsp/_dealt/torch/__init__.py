@@ -81,7 +81,7 @@ def join(model: Module | Sequence[Module],
         _watch_saves(run.earlier)
     _process.enter(run)
     return _loader.join(
-        loader, loop, _Iterations(loop, table, opt, rates, watch).iterate)
+        loader, _Iterations(loop, table, opt, rates, watch).iterate)
 
 
 def _watch_saves(earlier: EarlierModels) -> None:

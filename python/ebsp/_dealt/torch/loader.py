@@ -2,20 +2,15 @@
 """Has the program's DataLoader load the mini-batches that are dealt."""
 from __future__ import annotations
 
-from types import FrameType
-from typing import Any, Callable, Iterator, Sized
+from typing import Any, Callable, Iterator
 
-import torch
 from torch.utils.data import DataLoader, IterableDataset
 
 from ..._client.client import Client
 from ..._data.torch.loaders import clone, substitute
 from ..._data.torch.sketch import sketch_samples
 from ..._error import Error
-from ..._script import DIVISION_BY_SAMPLES, LENGTH
-from ..loop import Loop
 from ..sources import DealtSource, OwnSource, Source
-from ..watch import check_divisions, check_length
 from .sampling import Sampling
 
 _TRAINERS = ("lightning.pytorch.", "pytorch_lightning.", "transformers.")
@@ -63,27 +58,14 @@ def make_source(loader: Any, sampling: Sampling | None,
     return DealtSource(client, sampling.make_plan, fetch)
 
 
-def join(loader: Any, loop: Loop,
-         iterate: Callable[[], Iterator[Any]]) -> object:
+def join(loader: Any, iterate: Callable[[], Iterator[Any]]) -> object:
     """An object like `loader` that calls `iterate` while training."""
-    client = loop.worker.client
-    is_shared = client.start.batches > 0 and client.memory.workers > 1
-
     def read(caller: str) -> Iterator[Any]:
         _refuse_trainer(caller)  # Lightning would hide an error of __iter__
         yield from iterate()
 
-    def train(caller: FrameType) -> Iterator[Any]:
-        if is_shared and isinstance(loader.dataset, Sized):
-            check_divisions(caller, loader.dataset)
-        return read(caller.f_globals.get("__name__", ""))
-
-    def on_length(caller: FrameType, is_of_samples: bool, _: bool) -> None:
-        if is_shared and torch.is_grad_enabled():
-            check_length(caller,
-                         DIVISION_BY_SAMPLES if is_of_samples else LENGTH)
-
-    return substitute(loader, train, on_length)
+    return substitute(
+        loader, lambda caller: read(caller.f_globals.get("__name__", "")))
 
 
 class _Feed:

@@ -27,7 +27,7 @@ from ..._group.events import Data
 from ..._group.group import Group
 from ..._objects import has_state
 from ..._patch import pytorch
-from ..._script import DIVISION, DIVISION_BY_SAMPLES, find_use
+from ..._script import find_division
 from ..._state.torch.replica import Replica
 from ..loop import Loop
 
@@ -194,11 +194,9 @@ def join(loader: Any, sources: Sources | None, feed: Feed | None, loop: Loop,
     get_loop, get_listener = weakref.ref(loop), weakref.WeakMethod(on_division)
     get_sources = weakref.ref(sources) if sources else None
 
-    def on_length(caller: FrameType, is_of_samples: bool,
-                  is_cut: bool) -> None:
-        use = DIVISION_BY_SAMPLES if is_of_samples else DIVISION
+    def on_length(caller: FrameType, is_of_samples: bool) -> None:
         listener = get_listener()
-        if is_cut and listener and (place := find_use(caller, use)):
+        if listener and (place := find_division(caller, is_of_samples)):
             listener(place, is_of_samples)
 
     def begin() -> Iterator[Any]:
