@@ -25,15 +25,13 @@ loader = ebsp.join(model, opt, DataLoader(data), 6, schedule)
 def steps():
     for x in loader:
         opt.zero_grad()
-        model(x.nan_to_num()).sum().backward()
+        model(x).sum().backward()
         yield opt.step()
 
 
 warnings.simplefilter("error", UserWarning)
 list(steps())
-data.fill_(torch.nan)
-with warned(r"padding.* ebsp.weigh\(n\)"):
-    list(steps())
+list(steps())
 with warned('writes to parameter "bias"') as caught:
     for _ in steps():  # among them the 16th, which is looked at closely
         model.bias.data.clamp_(5, 6)

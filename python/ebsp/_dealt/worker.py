@@ -49,7 +49,6 @@ class Worker:
         self.local_steps = 0
         self.samples = 0  # that the loop has got so far
         self.data_ns = 0  # that the loop has waited for mini-batches
-        self.has_weighed = False
         self.has_asked_place = False  # for the run's epoch or steps
         self._weight = 0.0  # that the script has given since the last push
         self._sizes: list[int] = []  # of the mini-batches that it has got
@@ -92,7 +91,6 @@ class Worker:
             raise Error(f"ebsp.weigh({n:g}): expected a count")
         # To the library a weight of 0 means that there is none.
         self._weight += n or sys.float_info.epsilon
-        self.has_weighed = True
 
     def check_stepped(self) -> None:
         """Fails if the loop trains a model that the run never hears of."""

@@ -68,7 +68,7 @@ def join(model: Module | Sequence[Module],
     if workers() > 1:
         _watch.check_loader(loader)
         _watch.check_model(model)
-    rates, watch = Rates(worker), _watch.HabitWatch(worker, replica)
+    rates, watch = Rates(worker), _watch.ParameterWatch(replica)
     if opt:
         _optimizer.take_over(opt, worker, replica, rates, watch)
     if schedule:
@@ -98,7 +98,7 @@ class _Iterations:
     """What happens around each iteration over the loader."""
 
     def __init__(self, loop: Loop, table: DealtTable, opt: Optimizer | None,
-                 rates: Rates, watch: _watch.HabitWatch) -> None:
+                 rates: Rates, watch: _watch.ParameterWatch) -> None:
         self._loop = loop
         self._table = table
         self._opt = opt
@@ -114,9 +114,7 @@ class _Iterations:
         self._watch.begin_iteration()
         if self._opt:
             pytorch.allow_early_step(self._opt)
-        for batch in self._loop:
-            self._watch.look_at_batch(batch)
-            yield batch
+        yield from self._loop
 
     def _look_around(self) -> None:
         """By its first iteration the script has made all its objects."""
@@ -127,5 +125,4 @@ class _Iterations:
             _optimizer.share_rates(
                 [x for x in objects if isinstance(x, Optimizer)],
                 self._table.trained, self._rates)
-        self._watch.look_at_losses(objects)
         self._strays = StrayWatch(worker, self._table, objects)

@@ -13,7 +13,7 @@ from ..._patch import names, pytorch
 from ..worker import Worker
 from .rates import Rates
 from .replica import Replica
-from .watch import HabitWatch
+from .watch import ParameterWatch
 
 _KINDS: dict[type, int] = {SGD: _abi.OPTIMIZER_SGD, Adam: _abi.OPTIMIZER_ADAM,
                            AdamW: _abi.OPTIMIZER_ADAMW}
@@ -46,7 +46,7 @@ def _refuse(what: str) -> NoReturn:
 
 
 def take_over(opt: Any, worker: Worker, replica: Replica, rates: Rates,
-              watch: HabitWatch) -> None:
+              watch: ParameterWatch) -> None:
     stepper = _Stepper(opt, worker, replica, rates, watch)
     rates.optimizers.append(opt)
 
@@ -92,7 +92,7 @@ class _Stepper:
     """Answers an order with gradients, or with steps of the optimizer."""
 
     def __init__(self, opt: Optimizer, worker: Worker, replica: Replica,
-                 rates: Rates, watch: HabitWatch) -> None:
+                 rates: Rates, watch: ParameterWatch) -> None:
         self._opt = opt
         self._own_step = opt.step
         self._worker = worker

@@ -8,23 +8,17 @@ from torch import Tensor, nn
 from torch.optim import Optimizer, lr_scheduler
 from torch.utils.data import DataLoader, IterableDataset
 
-from ... import _nested
 from ..._error import warn
 from ..._patch import python
-from ..worker import Worker
 from .replica import Replica
 
 _COMPARED_STEPS = 2  # of each iteration: comparing all parameters takes time
-_SEARCHED_BATCHES = 8  # for padding
-_IGNORED_LABEL = -100  # by the losses of PyTorch, unless they get another one
-
-_LOSSES = (nn.CrossEntropyLoss, nn.NLLLoss)
 
 
 def find_objects() -> list[Any]:
-    """The tensors, optimizers, schedulers and losses of the process. The
-    script does not pass all of them, so this searches all objects."""
-    kinds = (Tensor, Optimizer, lr_scheduler.LRScheduler, *_LOSSES)
+    """The tensors, optimizers and schedulers of the process. The script does
+    not pass all of them, so this searches all objects."""
+    kinds = Tensor, Optimizer, lr_scheduler.LRScheduler
     return python.find_objects(lambda kind: issubclass(kind, kinds))
 
 
@@ -62,44 +56,13 @@ def check_schedulers(objects: Iterable[Any], has_jumped: bool) -> None:
                  "ebsp.epoch() times before the loop")
 
 
-def _is_dense(x: Any) -> bool:
-    return type(x) is Tensor and not (x.is_sparse or x.is_nested)
-
-
-def _has_padding(batch: Any) -> bool:
-    return any(x.isnan().any() if x.is_floating_point()
-               else x.long().eq(_IGNORED_LABEL).any()
-               for x in _nested.find(batch, _is_dense))
-
-
-class HabitWatch:
-    def __init__(self, worker: Worker, replica: Replica) -> None:
-        self._worker = worker
+class ParameterWatch:
+    def __init__(self, replica: Replica) -> None:
         self._replica = replica
         self._steps = 0  # of this iteration
-        self._batches = 0
-        self._is_padded = False
-        if worker.client.memory.workers > 1:
-            worker.on_step.append(self._check_weight)
 
     def begin_iteration(self) -> None:
         self._steps = 0
-
-    def look_at_losses(self, objects: Iterable[Any]) -> None:
-        self._is_padded |= any(
-            isinstance(x, _LOSSES) and x.reduction == "mean"
-            and x.ignore_index != _IGNORED_LABEL for x in objects)
-
-    def look_at_batch(self, batch: Any) -> None:
-        self._batches += 1
-        if self._batches <= _SEARCHED_BATCHES:
-            self._is_padded |= _has_padding(batch)
-
-    def _check_weight(self) -> None:
-        if self._is_padded and not self._worker.has_weighed:
-            warn("the mini-batches seem to have padding, but workers are "
-                 "weighed by their samples: if the loss is a mean over n "
-                 "tokens, call ebsp.weigh(n) before backward()")
 
     def check_parameters(self, address: int) -> None:
         """`address` has the values that the model was last given."""
