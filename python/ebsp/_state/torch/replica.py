@@ -332,7 +332,7 @@ class Replica:
 
     def compare_settings(self, state: Any) -> str | None:
         pairs = list(zip(self._own_settings, _get_settings(state)))
-        helpers = self._describe_helpers(0) if state["helpers"] else []
+        helpers = self._describe_helpers() if state["helpers"] else []
         for kind in dict(helpers):
             pairs += zip(settings.read_schedulers(helpers, kind),
                          settings.read_schedulers(state["helpers"], kind))
@@ -372,15 +372,15 @@ class Replica:
         """Those of the state have the lead's loss scale."""
         if not any(isinstance(x, Tensor) for x in state["gradients"]):
             return
-        factor = (_find_scale(self._describe_helpers(0))
+        factor = (_find_scale(self._describe_helpers())
                   / _find_scale(state["helpers"]))
         for x in self._tensors.trained:
             if x.grad is not None:
                 x.grad.mul_(factor)
 
-    def _describe_helpers(self, most_seconds: float) -> list[tuple[str, Any]]:
+    def _describe_helpers(self) -> list[tuple[str, Any]]:
         return [(type(x).__name__, x.state_dict())
-                for x in self._find_helpers(most_seconds)]
+                for x in self._find_helpers(0)]
 
     def _find_helpers(self, most_seconds: float) -> list[Any]:
         """The schedulers of the optimizers, and the gradient scalers. Neither
