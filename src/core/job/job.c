@@ -537,8 +537,6 @@ describe(const struct job *j, bool is_for_workers, struct err *err)
     json_t *v = json_copy(j->doc.root), *origin = json_object();
     int r = v && origin ? 0 : err_nomem(err);
 
-    if (r == 0 && is_for_workers) /* older ones would refuse this key */
-        (void)json_object_del(v, "local_steps");
     if (r == 0 && is_for_workers)
         r = trim_emulate(v, err);
     if (r == 0 && is_for_workers)
