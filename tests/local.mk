@@ -593,7 +593,7 @@ check-python:
 check-version:
 	+tags=versions && also=tests/pytest/run.sh && $(CHECK_TAGGED)
 check-scripts:
-	+tags=torches && $(CHECK_TAGGED)
+	+tags='torches,!heavy' && $(CHECK_TAGGED)
 # The tests of test_releases.py that are marked alter the methods of the locked trainers.
 check-older-torch:
 	+export PYTEST_ADDOPTS='-k "$(NO_SOURCE_TESTS) and not (test_releases.py and newest)"' && \

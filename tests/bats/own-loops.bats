@@ -10,7 +10,7 @@ load loops
 loops=own_loops.py
 verdict="no difference found"
 
-# bats test_tags=torches
+# bats test_tags=heavy,torches
 @test "loops share whole mini-batches, one training after the other" {
     shares 2 accumulating processes stream ready stored ahead zipped changing \
         no_loader clipped_early two_optimizers scaled counted \

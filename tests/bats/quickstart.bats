@@ -229,6 +229,7 @@ END
     instead_of distro 'echo "0 passed, 0 failed"'
     instead_of newest-python 'echo python'
     instead_of conda-python 'echo "python$1"'
+    instead_of conda-program 'echo "/usr/bin/$1"'
     instead_of ../packaging/manylinux true
 }
 

@@ -43,14 +43,14 @@ loses() {
     done
 }
 
-# bats test_tags=torches
+# bats test_tags=heavy,torches
 @test "a script sees whole mini-batches, and logs what it logs alone" {
     splits 2 epoch_loss masked_mean coupled own_random_state own_batches mean_over_boxes \
         processes ahead counted side_loader batch_of_objects loader_lookalike data_init \
         closure lbfgs
 }
 
-# bats test_tags=torches
+# bats test_tags=heavy,torches
 @test "a call that fails its test is left to its children" {
     splits 2 running_scale centred returns_loss padded_in_model noisy with_iterator hooked \
         conditioned inner_backward used_object structured sequence_first squeezed normed tied \

@@ -4,6 +4,7 @@
 # archives version-N, and each of the others has runs with one special feature.
 # shellcheck disable=SC2016,SC2154 # variables of jq, and of the loaded files
 load ebsp
+use_quick_kernels
 
 setup() {
     ebsp_setup

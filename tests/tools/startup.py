@@ -17,6 +17,7 @@ from __future__ import annotations
 import atexit
 import functools
 import gc
+import operator
 import os
 import sys
 from importlib import import_module
@@ -141,6 +142,22 @@ def _patch_comparison(module: Any) -> None:
     module._HAS_DTENSOR = False  # or assert_close imports it, and SymPy
 
 
+def _patch_autograd(module: Any) -> None:
+    """To compare the shapes of given gradients it imports SymPy."""
+    name, make = "torch.fx.experimental.symbolic_shapes", module._make_grads
+    plain: Any = ModuleType(name)
+    plain.expect_true, plain.sym_eq = bool, operator.eq
+
+    def make_grads(*arguments: Any, **options: Any) -> Any:
+        found = sys.modules.setdefault(name, plain)
+        try:
+            return make(*arguments, **options)
+        finally:
+            if found is plain:
+                sys.modules.pop(name, None)
+    module._make_grads = make_grads
+
+
 def _patch_sources(module: Any) -> None:
     def get_source(stacklevel: int) -> str:
         frame = sys._getframe(stacklevel)
@@ -176,6 +193,7 @@ def _patch_metrics(module: Any) -> None:
 _PATCHES = {"accelerate.utils.other": _patch_accelerate,
             "torch._compile": _patch_compile,
             "torch._library.utils": _patch_sources,
+            "torch.autograd": _patch_autograd,
             "torch.compiler": _patch_compiler,
             "torch.optim.optimizer": _patch_optimizer,
             "torch.testing._comparison": _patch_comparison,
