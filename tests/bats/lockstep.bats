@@ -12,12 +12,9 @@ equals_alone() {
         "${@:3}"
 }
 
+# The gradients of worker 1 leave over a connection, during the backward pass.
 @test "two optimizers, accumulation, clipping, schedules and an average" {
-    equals_alone 3 optimizers
-}
-
-@test "gradients that leave during the backward pass, over a connection" {
-    equals_alone 2 optimizers --net all:delay=1
+    equals_alone 3 optimizers --net 1:delay=1
 }
 
 # bats test_tags=slow
