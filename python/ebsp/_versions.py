@@ -29,3 +29,13 @@ def name_upgrade(pytorch: Optional[str] = None) -> str:
                 f"({sys.executable}) has {pytorch}: run `pip install "
                 "--upgrade torch`, or activate another environment")
     return ""
+
+
+def name_upgrade_for_torch() -> str:
+    """Does so for the installed PyTorch, without importing it. `ebsp check`
+    calls this (src/live/worker/probe/program.c)."""
+    if name_upgrade():
+        return name_upgrade()
+    from importlib.metadata import distributions
+    return name_upgrade(next((x.version for x in distributions(name="torch")),
+                             None))

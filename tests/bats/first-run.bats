@@ -13,6 +13,7 @@ setup() {
     mkdir -p bin tree/packaging modules code
     cp "$EBSP_SRCDIR/quickstart" tree
     cp "$EBSP_SRCDIR/packaging/lacking.py" tree/packaging
+    ln -s "$EBSP_SRCDIR/python" tree
     export PATH=$PWD/bin:$PATH PYTHONPATH=$PWD/modules HERE=$PWD
     for name in bin/{apt-get,autoreconf,cc,dpkg-query} tree/{configure,packaging/compiler}; do
         shell_script "$name" true

@@ -171,6 +171,11 @@ END
     says_once
     PATH=${python%/*}:$PATH expect 3 train lenet5-digits -n 1 --device cpu
     says_once
+    mkdir torch-2.5.1.dist-info
+    printf 'Name: torch\nVersion: 2.5.1+cpu\n' >torch-2.5.1.dist-info/METADATA
+    echo 'import torch' >train.py
+    expect 3 check -n 1 -- "$python" train.py
+    says_once
 }
 
 @test "a package without a library takes the system's" {

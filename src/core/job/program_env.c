@@ -481,14 +481,25 @@ find_hook(char **folder, struct err *err)
                                  folder, err);
 }
 
+char *
+program_env_find_python_file(const char *name)
+{
+    struct err ignored = ERR_INIT;
+    char *folder = NULL, *path = NULL;
+
+    if (find_hook(&folder, &ignored) == 0 && folder)
+        path = fs_join(folder, name);
+    mem_free(folder);
+    return path;
+}
+
 bool
 program_env_has_hook(void)
 {
-    struct err ignored = ERR_INIT;
-    char *folder = NULL;
-    bool has = find_hook(&folder, &ignored) == 0 && folder;
+    char *path = program_env_find_python_file(HOOK);
+    const bool has = path;
 
-    mem_free(folder);
+    mem_free(path);
     return has;
 }
 
@@ -560,19 +571,15 @@ exec_guess(struct program *p, const char *text, const char *script)
 bool
 program_env_may_join_by_itself(struct program *p, const char *text)
 {
-    char *folder = NULL, *script = NULL;
-    struct err ignored = ERR_INIT;
+    char *script = program_env_find_python_file(HOOK "/ebsp_guess.py");
     int status;
     pid_t pid;
 
-    if (find_hook(&folder, &ignored) == 0 && folder)
-        script = fs_join(folder, HOOK "/ebsp_guess.py");
     pid = script ? subprocess_fork(SIGKILL) : -1;
     if (pid == 0) {
         exec_guess(p, text, script);
         _exit(ERR_SYS);
     }
-    mem_free(folder);
     mem_free(script);
     status = subprocess_wait(pid);
     return WIFEXITED(status) && WEXITSTATUS(status) == JOINS_BY_ITSELF;

@@ -99,6 +99,9 @@ enum program_hook {
 };
 /* Whether the package is installed with this program. */
 bool program_env_has_hook(void);
+/* The path of a file of that package, such as "ebsp/_versions.py", for
+ * mem_free; NULL where it is not installed. */
+char *program_env_find_python_file(const char *name);
 /* After that: has Python run the hook before the script.  Only
  * PROGRAM_HOOK_DDP fails where the package is not installed. */
 int program_env_add_hook(enum program_hook hook, struct err *err);

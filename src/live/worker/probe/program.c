@@ -2,6 +2,7 @@
 /* Checks whether the program of a job could start on this host, and join. The
  * program itself is not run. */
 #include "base/buf.h"
+#include "base/mem.h"
 #include "base/os/gpus.h"
 #include "base/str.h"
 #include "core/job/job.h"
@@ -56,9 +57,10 @@ try_command(const char *const *argv, struct trial *t, struct err *err)
 }
 
 /* Looks for the modules with whose imports a script begins, without loading
- * them.  Later imports may depend on what the script has done by then. */
+ * them.  Later imports may depend on what the script has done by then.  The
+ * file in the second argument knows whether PyTorch is too old. */
 static const char find_imports[] =
-    "import ast, importlib.util, os, sys\n"
+    "import ast, importlib.util, os, runpy, sys\n"
     "sys.path[0] = os.path.dirname(os.path.realpath(sys.argv[1]))\n"
     "for i, node in enumerate(ast.parse(open(sys.argv[1], "
     "'rb').read()).body):\n"
@@ -73,7 +75,24 @@ static const char find_imports[] =
     "    for name in (name.partition('.')[0] for name in names):\n"
     "        if name not in sys.modules and not "
     "importlib.util.find_spec(name):\n"
-    "            sys.exit('No module named ' + repr(name))\n";
+    "            sys.exit('No module named ' + repr(name))\n"
+    "        if name == 'torch' and sys.argv[2:]:\n"
+    "            upgrade = "
+    "runpy.run_path(sys.argv[2])['name_upgrade_for_torch']()\n"
+    "            if upgrade:\n"
+    "                sys.exit(upgrade)\n";
+
+static bool
+try_imports(const char *python, const char *script, struct trial *t,
+            struct err *err)
+{
+    char *versions = program_env_find_python_file("ebsp/_versions.py");
+    const char *argv[] = {python, "-c", find_imports, script, versions, NULL};
+    const bool has_passed = try_command(argv, t, err);
+
+    mem_free(versions);
+    return has_passed;
+}
 
 static int
 check_python(const struct program *p, const char *python, bool is_elsewhere,
@@ -82,7 +101,6 @@ check_python(const struct program *p, const char *python, bool is_elsewhere,
     const char *script = p->argv[1];
     const char *load[] = {python, "-c",
                           "import ebsp._abi; ebsp._abi.load_library()", NULL};
-    const char *find[] = {python, "-c", find_imports, script, NULL};
     const char *advice =
         is_elsewhere ? "; python= behind the host names another interpreter, "
                        "and --send-env installs your packages there"
@@ -97,7 +115,7 @@ check_python(const struct program *p, const char *python, bool is_elsewhere,
                        "the library%s",
                        python, t.line, advice);
     if (script && fnmatch("[!-]*.py", script, 0) == 0 &&
-        !try_command(find, &t, err))
+        !try_imports(python, script, &t, err))
         return err_set(err, ERR_CONFIG, "%s cannot run %s: %s%s", python,
                        script, t.line, advice);
     return 0;
