@@ -61,9 +61,10 @@ model = torch.nn.Linear(4, 4)
 opt = Langevin(model.parameters(), 0.1)
 schedule = torch.optim.lr_scheduler.StepLR(opt, 5)
 data = torch.arange(320.0).view(80, 4).sin()
-for x in ebsp.join(model, opt, torch.utils.data.DataLoader(data, 8)):
+for window in ebsp.windows(ebsp.join(model, opt, torch.utils.data.DataLoader(data, 4)), 2):
     opt.zero_grad()
-    torch.nn.functional.mse_loss(model(x), x).backward()
+    for x in window:
+        torch.nn.functional.mse_loss(model(x), x).backward()
     opt.step()
     schedule.step()
 END
