@@ -49,11 +49,15 @@ def _load_dependent(execute: Function, module: Any) -> None:
 
 
 def _hide_objects() -> None:
-    """No object of a training exists yet. ebsp searches a frozen heap, too,
-    but it is told only of what the script freezes."""
-    gc.freeze()
-    count, n_hidden = gc.get_freeze_count, gc.get_freeze_count()
-    gc.get_freeze_count = lambda: max(count() - n_hidden, 0)
+    """No object of a training exists yet. ebsp searches a frozen heap, too, so
+    it hears of one only when the script has frozen it."""
+    count, freeze = gc.get_freeze_count, gc.freeze
+
+    def freeze_openly() -> None:
+        gc.get_freeze_count = count
+        freeze()
+    freeze()
+    gc.get_freeze_count, gc.freeze = lambda: 0, freeze_openly
 
 
 def _load_torch(execute: Function, module: Any) -> None:
