@@ -50,6 +50,7 @@ has_learned() { [ "$(json run/summary.json '.test_accuracy > 0.95')" = true ]; }
     has_learned
 }
 
+# bats test_tags=extra
 @test "raw arrays are standardized, too, unless their run was stored without" {
     arrays
     python3 -c 'import numpy
@@ -87,6 +88,7 @@ assert numpy.abs(said - numpy.load("price.npz")["y"]).mean() < 5000'
     run ! grep -qa deviation again/checkpoint-*/model.safetensors
 }
 
+# bats test_tags=extra
 @test "exports standardize arrays as predict does" {
     arrays
     learn d.npz --epochs 2

@@ -41,7 +41,7 @@ print(sitecustomize.mark, os.environ["EBSP_HOOK"],
 }
 
 # Older compilers import transformers, which may be the one that is importing PyTorch.
-# bats test_tags=torches
+# bats test_tags=torches,extra
 @test "the import of PyTorch does not bring in its compiler" {
     EBSP_TEST_STARTUP='' need_newest_python
     expect 3 run -r run -n 1 -p balance -- "$python" -c '
@@ -102,6 +102,7 @@ write_script() {
         | .[:4] == [true, true, true, false]' run/events.jsonl
 }
 
+# bats test_tags=extra
 @test "an unchanged Fabric script trains what it does alone, and only the lead saves" {
     alone fabric
     equals_alone "$python" -m unchanged fabric
@@ -152,6 +153,7 @@ write_script() {
     json_true run/summary.json '.policy == "balance"'
 }
 
+# bats test_tags=extra
 @test "no worker is stopped before it has come to its trainer" {
     write_script
     mkfifo go
@@ -167,6 +169,7 @@ write_script() {
     [ "$(<prepared)" = data ]
 }
 
+# bats test_tags=extra
 @test "a command keeps bsp if a later part of it joins" {
     local command
     write_script
@@ -184,6 +187,7 @@ write_script() {
     done
 }
 
+# bats test_tags=extra
 @test "importing ebsp keeps bsp, and costs a second start only if no file shows it" {
     write_script
     mv loop.py own

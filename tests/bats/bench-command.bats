@@ -13,6 +13,7 @@ setup() {
     requires command -v jq
 }
 
+# bats test_tags=extra
 @test "a command runs in every cell, with its seed and its directory" {
     mkdir code
     echo 'echo "$1|$3|$WORD|$PWD" >"$2/seen"; exec ../client tell=0 tell_epochs=0' >code/train.sh

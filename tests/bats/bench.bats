@@ -192,7 +192,7 @@ bench() {
     [ ! -e bench-blobs ]
 }
 
-# bats test_tags=heavy,live
+# bats test_tags=heavy,live,extra
 @test "a failed cell is no measurement" {
     blobs_job j.json '.epochs = 100000 | .eval_every = 1 |
         .faults = {"on_worker_loss": "drop", "min_workers": 2}'

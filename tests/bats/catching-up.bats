@@ -108,6 +108,7 @@ goes_on() {
     [[ $stderr != *"worker 1"* ]]
 }
 
+# bats test_tags=extra
 @test "a policy that deals steps holds nobody for a worker outside of its steps" {
     local place
     export EPOCHS=4 GATE=$BATS_TEST_TMPDIR/go

@@ -96,6 +96,7 @@ END
     [ "$(find . -name '*.safetensors' -o -name runs)" = '' ]
 }
 
+# bats test_tags=extra
 @test "--json: the keys of the manual, and no others" {
     start_hosts
     json_check
@@ -138,6 +139,7 @@ END
     expect 2 check job.json -n 3 --slow 3:2
 }
 
+# bats test_tags=extra
 @test "data: missing, other, elsewhere, to be sent, sent before" {
     start_hosts
     data_on_disk
@@ -229,6 +231,7 @@ END
     within 20 no_processes
 }
 
+# bats test_tags=extra
 @test "--listen: encrypted links; an address that is not ours is an error" {
     start_hosts
     json_check --listen 127.0.0.9

@@ -8,6 +8,7 @@ use_quick_kernels
 # subcommands: all that `ebsp help` lists.
 subcommands() { "$EBSP" help | sed -n 's/^  \([a-z][a-z-]*\) .*/\1/p'; }
 
+# bats test_tags=extra
 @test "every subcommand answers -h, -? and --help alike" {
     local sub
     for sub in $(subcommands) worker 'bench sync'; do
@@ -374,6 +375,7 @@ way_out() {
     stderr_has '--seeds: expected 1 to 10000, got "\x1b[2J"'$'\n'"Try "
 }
 
+# bats test_tags=extra
 @test "a cell of a CSV file is no formula, and can be read back" {
     local name
     blobs_job j.json '.epochs = 1'

@@ -41,6 +41,7 @@ help_options() {
     [ "$(offers help '')" = "$(offers '')" ]
 }
 
+# bats test_tags=extra
 @test "every option that --help shows is offered" {
     local sub
     for sub in $(subcommands | grep -vx help) "bench sync"; do
@@ -207,6 +208,7 @@ END
     completes "bash --noprofile --rcfile rc -i"
 }
 
+# bats test_tags=extra
 @test "zsh" {
     requires command -v script
     requires command -v zsh

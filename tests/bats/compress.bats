@@ -82,6 +82,7 @@ everywhere() {
     everywhere local:steps=2,threshold=0.01 --set compress_back=sign
 }
 
+# bats test_tags=extra
 @test "four bits in both directions need an eighth of the bytes, and learn alike" {
     local four=(--set compress=int4 --set compress_back=int4) key
     blobs_job j.json '.layers[0].units = 1024 | .epochs = 6 | .optimizer.lr = 0.00002'
@@ -121,6 +122,7 @@ everywhere() {
     [ ! -e run ]
 }
 
+# bats test_tags=extra
 @test "a policy chooses the precision of each order" {
     local policy=$EBSP_BUILDDIR/tests/tools/precisions.so key
     blobs_job j.json '.layers[0].units = 1024 | .workers = 1 | .optimizer.lr = 0.00002'

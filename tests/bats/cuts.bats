@@ -86,6 +86,7 @@ unharmed() { # the same bits as on one machine
     done
 }
 
+# bats test_tags=extra
 @test "a cut during the handshake, or before the first order" {
     survives "a.0 up reset at $(between 0 150)"
     survives "b.0 down reset at $(between 0 150)" -- --insecure
@@ -141,6 +142,7 @@ wide() {
     epochs=1
 }
 
+# bats test_tags=extra
 @test "pieces: over TCP, in TLS and in shared memory the bits are the same" {
     local how
     wide

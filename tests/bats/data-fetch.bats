@@ -406,6 +406,7 @@ letters/t10k-labels-idx1-ubyte.gz letters/train-images-idx3-ubyte.gz" ]
     is_nothing
 }
 
+# bats test_tags=extra
 @test "jobs find a set, and name the command that fetches it" {
     expect 3 train lenet5-mnist -q -r run
     stderr_has 'no "mnist/train-images-idx3-ubyte"'

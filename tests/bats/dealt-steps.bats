@@ -60,7 +60,7 @@ ends_as_alone() {
     takes_steps 72
 }
 
-# bats test_tags=torches
+# bats test_tags=torches,extra
 @test "workers skip each other's steps, and the schedule counts all" {
     trains plain 72 2556 -p bsp
     stdout_has 'loaded 37 computed 37'
@@ -69,6 +69,7 @@ ends_as_alone() {
     json_true run/summary.json '.status == "done" and .samples == 72'
 }
 
+# bats test_tags=extra
 @test "each worker steps its own optimizer, and the movements are added" {
     use fitted
     WEIGHT=1 "$python" "$programs/dealt_steps.py" rounds fitted_in_rounds
@@ -88,6 +89,7 @@ ends_as_alone() {
     stderr_has 'use it with a policy such as -p elasticbsp'
 }
 
+# bats test_tags=extra
 @test "an optimizer's copy of the weights gets the steps of the others" {
     trains master_weights 72 72 -p bsp
 }
@@ -99,11 +101,12 @@ ends_as_alone() {
     json_true bench/bench.json '.cells[0] | .mean_staleness == 0.5 and .max_staleness == 1'
 }
 
-# bats test_tags=torches
+# bats test_tags=torches,extra
 @test "a step has all mini-batches of its accumulation" {
     trains accumulating 12 198 -p elasticbsp
 }
 
+# bats test_tags=extra
 @test "the Trainer of Hugging Face is dealt steps, and only the lead saves" {
     trains hugging_face 36 72 -p elasticbsp
     diff <(printf 'checkpoint-%s\n' 24 36) <(ls out/trainer)
@@ -135,6 +138,7 @@ ends_as_alone() {
     done
 }
 
+# bats test_tags=extra
 @test "a worker that waits for the end of an epoch stays in the policy" {
     trains odd 9 36 -p bsp
     json_true run/summary.json '.samples == 72 and .updates == 6'

@@ -39,6 +39,7 @@ from_far() {
     run "-$1" env -C far "$EBSP" join ../invitation -- "$python" "${@:2}"
 }
 
+# bats test_tags=extra
 @test "a joiner with other labels, arguments and modules draws a warning for each" {
     scripts
     echo -1 >far/labels
@@ -100,6 +101,7 @@ from_far() {
     run ! grep differ log
 }
 
+# bats test_tags=extra
 @test "a script that is edited draws a warning when a replacement reads it, and when the run is resumed" {
     scripts
     echo line.py >edit

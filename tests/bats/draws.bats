@@ -58,7 +58,7 @@ if sys.argv[1] != "child":
 END
 }
 
-# bats test_tags=versions
+# bats test_tags=versions,extra
 @test "workers begin with the same seeds, also behind a launcher and after a resume" {
     write_unseeded
     local launcher='import random, subprocess, sys; subprocess.run(sys.argv[1:])'
@@ -88,6 +88,7 @@ END
     [ "$(cut -d' ' -f2- drawn-* | tr ' ' '\n' | sort -u | wc -l)" -eq 12 ]
 }
 
+# bats test_tags=extra
 @test "all shuffle alike between epochs and have their own noise, however the loop ends" {
     for loop in plain break ahead; do
         trains "--loop $loop"

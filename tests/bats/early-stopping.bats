@@ -63,6 +63,7 @@ keeps_best() {
     done
 }
 
+# bats test_tags=extra
 @test "a seed has one best model, however the parameters travel" {
     noisy_job j.json
     expect 0 train j.json -r one -q

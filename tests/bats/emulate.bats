@@ -150,6 +150,7 @@ EOF
         .origin["emulate.slow"] == "--slow=0:1.5 --slow=1:3"'
 }
 
+# bats test_tags=extra
 @test "traces are read no further when a job cannot hold them" {
     yes 1.23456789 | head -n 32000 >long
     blobs_job j.json '.workers = 60 | .emulate.slow =

@@ -88,6 +88,7 @@ numpy.save("x.npy", numpy.random.default_rng(1).integers(0, 256, (100, 28, 28), 
     agrees onnx net.onnx
 }
 
+# bats test_tags=extra
 @test "PyTorch computes what ebsp predict says, with every type of layer" {
     export_all
     needs numpy
@@ -137,6 +138,7 @@ continues_alike() {
         "$EBSP_SRCDIR/tests/tools/gpt_agrees.py" "$@" 'The q' <said
 }
 
+# bats test_tags=extra
 @test "ONNX Runtime continues a text as ebsp generate does" {
     export_gpt bytes --onnx net.onnx
     requires python3 -c 'import onnxruntime'

@@ -238,6 +238,7 @@ lasted() { [ "$(ps -o etimes= -p "$train")" -ge "$1" ]; }
         run/events.jsonl) 'any(.[]; .rank != 1) and any(.[]; .epoch == 4)'
 }
 
+# bats test_tags=extra
 @test "losses, rejoins and rejected pushes are repeated bit for bit" {
     local policy
     for policy in bsp asp elasticbsp; do

@@ -40,6 +40,7 @@ use_quick_kernels
     events_of release 'map(.steps)[-4:] == [4, 4, 4, 4]'
 }
 
+# bats test_tags=extra
 @test "local: a live run has the bits of virtual time, by every transport" {
     local hash how
     job '.assignment.type = "iid" | .outer = {momentum: 0.5, scaled: true}'
@@ -117,6 +118,7 @@ use_quick_kernels
     events_of commit 'length == 1'
 }
 
+# bats test_tags=extra
 @test "blend: alone it is local, and elastic moves both sides equally" {
     job
     close local blend:server=1 -n 1
@@ -140,6 +142,7 @@ use_quick_kernels
     [ "$(virtual max_staleness kasync:norm=0.5)" -eq 1 ]
 }
 
+# bats test_tags=extra
 @test "fedbuff: stale pushes do not spoil batch normalization" {
     local how
     job "$images | .workers = 8 | .epochs = 20"
@@ -163,6 +166,7 @@ use_quick_kernels
     done
 }
 
+# bats test_tags=extra
 @test "salf: a deadline that all meet is bsp; else the last layers count" {
     job '.lr_scaling = "linear"'
     close bsp salf
@@ -188,6 +192,7 @@ use_quick_kernels
     events_of release 'all(.version >= 5 or (has("limit") | not))'
 }
 
+# bats test_tags=extra
 @test "subnet: one part is local; more parts send less" {
     local whole
     job "$images"
@@ -279,6 +284,7 @@ stall_mix() {
     replays
 }
 
+# bats test_tags=extra
 @test "a resumed run has the state of outer, and of repeated shards" {
     job '.outer = {type: "adam", lr: 0.01} |
         .assignment = {type: "dirichlet", repeat: true}'
@@ -303,6 +309,7 @@ stall_mix() {
     live local:steps=3 --servers 2 --set outer.lr=0.5
 }
 
+# bats test_tags=extra
 @test "programs make local steps" {
     local spec client=$EBSP_BUILDDIR/tests/tools/client
     for spec in local:epochs=0.3,from=0.3,state=fresh local:{limit=1,cycle=0.5} fedbuff:k=2,steps=3; do

@@ -119,6 +119,7 @@ END
     [ "$(ls -A here)" = model ]
 }
 
+# bats test_tags=extra
 @test "a long file is sent once, in blocks, and does not come back" {
     project true
     head -c 700000 /dev/urandom >project/base
@@ -155,6 +156,7 @@ END
     [[ $stderr != *'--send-ebsp copies'* ]]
 }
 
+# bats test_tags=extra
 @test "files come after a failure; if they cannot, host and folder are named" {
     project 'echo 1 >model; exit 1'
     send 1
@@ -255,6 +257,7 @@ send_softmax() {
     expect 0 run "${hosts[@]}" --send project --send-ebsp -- "$python" softmax.py
 }
 
+# bats test_tags=extra
 @test "with --send-ebsp a script imports the package of the ebsp that its host has" {
     project true
     send_softmax
@@ -404,6 +407,7 @@ END
     grep -q worse model.pt
 }
 
+# bats test_tags=extra
 @test "an extended run logs only the last of the finished epochs again" {
     cat >logs.py <<'END'
 import sys, numpy as np, ebsp

@@ -36,6 +36,7 @@ train() {
     json_true run/summary.json 'has("gain") | not'
 }
 
+# bats test_tags=extra
 @test "the last lines and the summary say which part of the computing was split" {
     cat >tell.py <<'END'
 import sys, numpy, ebsp
@@ -52,6 +53,7 @@ END
     json_true untold/summary.json 'has("split_part") | not'
 }
 
+# bats test_tags=extra
 @test "scripted times do not make a worker without samples the fastest" {
     script_times 0+2 0+6
     train 1 6 -n 2

@@ -17,6 +17,7 @@ generate() {
     [[ $output == *" 1  used more than one worker"* ]]
 }
 
+# bats test_tags=extra
 @test "a generated loop that is stopped and resumed saves the files of its script" {
     generate sampler=shuffled collator=time_major model=gru_without_mask \
         optimizer=adamw_groups schedule=cosine epochs=reshuffle saving=renamed \

@@ -62,6 +62,7 @@ have_seen() { diff <(printf '%s\n' "$@") <(cat gpus-*); }
     stderr_has 'name GPU 3, but the host shows 3 GPUs'
 }
 
+# bats test_tags=extra
 @test "a program sees its group of GPUs, also after a resume" {
     local line='worker 0 gets GPUs 7+3, worker 1 gets GPU 5; 1 stays idle'
     export CUDA_VISIBLE_DEVICES=3,5,7,9
@@ -111,6 +112,7 @@ have_seen() { diff <(printf '%s\n' "$@") <(cat gpus-*); }
     plans 1 -p balance --hosts ./hosts --ssh false
 }
 
+# bats test_tags=extra
 @test "a worker on the processors sees no GPU, also after a resume" {
     local line='worker 0 gets GPU 3, worker 1 gets GPU 5, worker 2 uses the processors'
     export CUDA_VISIBLE_DEVICES=3,5

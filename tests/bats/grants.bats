@@ -43,6 +43,7 @@ ends_well() {
     is_sound
 }
 
+# bats test_tags=extra
 @test "a faster worker is granted more, and a replay notices another decision" {
     script_times 0+10 0+30
     passes 2 grants.py "${policy[@]}"

@@ -29,6 +29,7 @@ ends_with() {
     [ "$(paste -sd , ended)" = "$1" ]
 }
 
+# bats test_tags=extra
 @test "each guard has a switch of its own" {
     write_numpy_script
     ends_with '8 checks output' -p balance
@@ -50,6 +51,7 @@ ends_with() {
     stderr_has 'are for workers in lockstep'
 }
 
+# bats test_tags=extra
 @test "without both guards a PyTorch loop trains the model of the script alone" {
     needs torch
     cat >train.py <<'END'

@@ -125,6 +125,7 @@ END
     completes
 }
 
+# bats test_tags=extra
 @test "the commands of ebsp-guide(7) for an invitation run" {
     local page=$EBSP_SRCDIR/man/ebsp-guide.7.pod desktop laptop
     mapfile -t desktop < <(sed -n 's/^    desktop\$ //p' "$page")

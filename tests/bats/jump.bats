@@ -32,6 +32,7 @@ jump_train() {
 
 refusals() { grep -ci 'drop connection .* MaxStartups' "$sshd_dir/0.log"; }
 
+# bats test_tags=extra
 @test "16 hosts behind one jump host: it is never asked for too much" {
     start_cluster 9 16
     jump_train

@@ -40,6 +40,7 @@ has_environment() {
 # has_package FOLDER VERSION
 has_package() { mkdir -p "$1/alpha-$2.dist-info" && touch "$1/alpha.py"; }
 
+# bats test_tags=extra
 @test "a missing command or module names the host and the option" {
     on_host 3 -- absent-tool
     stderr_has '127.0.0.1: "absent-tool": no such program on this host; --send-env'
@@ -47,6 +48,7 @@ has_package() { mkdir -p "$1/alpha-$2.dist-info" && touch "$1/alpha.py"; }
     stderr_has '127.0.0.1 cannot import absent_module; --send-env installs'
 }
 
+# bats test_tags=extra
 @test "a login shell's command is used, its Python is named, and other versions are listed" {
     [ "$(getent passwd "$(id -u)" | cut -d: -f7)" = /bin/bash ] || skip "needs: bash as the login shell"
     has_environment

@@ -58,6 +58,7 @@ equals_alone() {
     equals_alone 5
 }
 
+# bats test_tags=extra
 @test "what the last lines have changed is named when they run again" {
     script '' '' 'w *= 2; log.pop()'
     trains 0

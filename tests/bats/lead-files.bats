@@ -44,7 +44,7 @@ ebsp.load({"w": w}, "run")
 print(round(w[0]))'
 }
 
-# bats test_tags=versions
+# bats test_tags=versions,extra
 @test "the files of a script that imports ebsp are those of the script alone" {
     script 'log = open("out/log", "w"); old = tempfile.TemporaryDirectory(dir="out")' \
         'log.write(me + me * int(me))' \
@@ -70,7 +70,7 @@ os.rename("out/new", "out/final/model")'
     [[ $stderr != *'same file'* && $stderr != *'has ended this worker'* ]]
 }
 
-# bats test_tags=versions
+# bats test_tags=versions,extra
 @test "a log that rotates has each line once" {
     script '' '' 'logging.error(f"{epoch} {me}")' ''
     sed -i '1i import logging.handlers\
@@ -80,6 +80,7 @@ logging.root.addHandler(logging.handlers.RotatingFileHandler("out/log", "a", 6, 
     [ "$(cat out/log.1 out/log)" = $'1 0\n2 0' ]
 }
 
+# bats test_tags=extra
 @test "one of the workers in another folder saves a copy there" {
     script 'os.chdir("near" if me == "0" else "far")' '' 'print(me, file=open("log", "a"))' ''
     mkdir near far
@@ -142,6 +143,7 @@ print("end", me, file=log)'
     [ "$(<model)" = 12 ]
 }
 
+# bats test_tags=extra
 @test "rows that only the lead keeps of the loop get a warning" {
     script '' 'if me == "0" or epoch: open("rows", "a").write(me)
         if me != "0" and epoch: os.remove("rows")' '' ''
@@ -163,6 +165,7 @@ print("end", me, file=log)'
     json_true run/summary.json '.workers_lost == 0'
 }
 
+# bats test_tags=extra
 @test "a clash names its line, and the remedy works" {
     script 'os.makedirs("out")' '' '' ''
     trains 1
@@ -191,6 +194,7 @@ print("end", me, file=log)'
     stdout_has 'weight 12'
 }
 
+# bats test_tags=extra
 @test "a status that only the agent sees fails the run, too" {
     script '' 'if ebsp.steps() == 6 and os.path.exists("fail"): raise SystemExit(1)' '' ''
     touch fail
@@ -285,6 +289,7 @@ while not ebsp.sum(int(b"going on with" in open("run/log", "rb").read())):
     stderr_has 'put this line under `if accelerator.is_main_process:`'
 }
 
+# bats test_tags=extra
 @test "a training in a child of multiprocessing gives its result in all workers" {
     cat >train.py <<'END'
 import concurrent.futures, numpy, ebsp

@@ -47,6 +47,7 @@ servers_are() { # N: of run/
     [ "$(grep -c 'servers.*server=.*address=' run/log)" -eq "$1" ]
 }
 
+# bats test_tags=extra
 @test "hosts that reach each other have a server each, and check agrees" {
     machines 2
     join_netns 0 1

@@ -117,6 +117,7 @@ fails_on_share() {
     json_true run/summary.json '.workers_lost == 0'
 }
 
+# bats test_tags=extra
 @test "a script that fails on one sample gets whole mini-batches, and the model is right" {
     fails_on_share squeezed
     stderr_has "failed on its share, so all start again: the run goes back by"

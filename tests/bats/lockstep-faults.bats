@@ -206,6 +206,7 @@ counts() {
     equals_alone
 }
 
+# bats test_tags=extra
 @test "a worker without memory comes back with a limit" {
     order fill 1 8
     trains 0 -n 2
@@ -234,6 +235,7 @@ counts() {
     stderr_has '"0.bias" differs from that of worker 0'
 }
 
+# bats test_tags=extra
 @test "a call that only one worker makes fails at once" {
     order mean 0 3
     trains 1 -n 2

@@ -58,6 +58,7 @@ most_bytes() {
     expect 0 replay run
 }
 
+# bats test_tags=extra
 @test "a script that makes a call at every step takes no late means" {
     passes 2 "local_times.py chatty" -p balance:steps=4,overlap=2
     stderr_has "at every step, for ebsp.sum(), so the overlap has no effect"
@@ -88,6 +89,7 @@ most_bytes() {
     stderr_has "ReduceLROnPlateau decides otherwise than in the lead"
 }
 
+# bats test_tags=extra
 @test "the mean ends a step, unless the script then changes its model" {
     passes 2 local_arrays.py -p "$restless:steps=3"
     passes 2 "local_arrays.py changed" -p "$restless:steps=3"

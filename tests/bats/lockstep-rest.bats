@@ -70,6 +70,7 @@ last_pusher() { jq -s 'map(select(.event == "push"))[-1].rank' run/events.jsonl;
     stderr_has "worker 0 makes each step take"
 }
 
+# bats test_tags=extra
 @test "the run says when nothing can be divided" {
     passes 2 "resting.py --batch 1" -p balance
     stderr_has "one mini-batch of 1 sample, which cannot be divided"
@@ -83,6 +84,7 @@ last_pusher() { jq -s 'map(select(.event == "push"))[-1].rank' run/events.jsonl;
     [[ $stderr != *"cannot be divided"* ]]
 }
 
+# bats test_tags=extra
 @test "the only worker says that it waits for its link, and local steps help" {
     passes 1 "resting.py --steps 60" -p balance:bits=16 --net 0:delay=20
     stderr_has "the only worker that trains waits for its link"

@@ -13,6 +13,7 @@ equals_alone() {
 }
 
 # The gradients of worker 1 leave over a connection, during the backward pass.
+# bats test_tags=extra
 @test "two optimizers, accumulation, clipping, schedules and an average" {
     equals_alone 3 optimizers --net 1:delay=1
 }

@@ -144,6 +144,7 @@ np.savez("a.npz", x=x, y=y, g=g, short=g[1:], test_x=x, test_y=(y + g) % 3, test
     stderr_has 'no array "absent" with the groups'
 }
 
+# bats test_tags=extra
 @test "the adversary is trained and saved, but not exported" {
     # The gradients are long enough to travel in pieces.
     set -- j.json --set robust.type=adversary --set layers.fc1.units=30000 \

@@ -231,6 +231,7 @@ have_pushed() {
     run ! grep 'Exception ignored' errors
 }
 
+# bats test_tags=extra
 @test "a signal to all processes does not prevent the last checkpoint" {
     for signal in TERM HUP; do
         EBSP_TEST_SECOND=300 starts hold=15 --supervise
@@ -403,6 +404,7 @@ signal_scripts() {
     says "^to go on: ebsp run --resume run"
 }
 
+# bats test_tags=extra
 @test "a resume that cannot start leaves the run its settings" {
     starts '' -n 1
     ends_with 0
@@ -432,6 +434,7 @@ n.savetxt("expected", w)'
     cmp expected model
 }
 
+# bats test_tags=extra
 @test "a run whose lead has not saved says so, and its command saves" {
     starts saver=1 -p bsp
     ends_with 1
@@ -479,6 +482,7 @@ n.savetxt("expected", w)'
     says "the run ends at once: 300 samples .* since the start .* are lost"
 }
 
+# bats test_tags=extra
 @test "an error that recurs at the same place ends the run, and is named" {
     for policy in "$(restless)" bsp; do
         starts bad=77 -p "$policy" --max-restarts 50

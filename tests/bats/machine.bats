@@ -55,6 +55,7 @@ train_on() {
     ended "$run"
 }
 
+# bats test_tags=extra
 @test "workers use all processors where OpenMP is set to bind threads" {
     requires test "$(nproc)" -gt 1
     local all last
@@ -81,6 +82,7 @@ wait_policy() {
     ended "$run"
 }
 
+# bats test_tags=extra
 @test "threads sleep while they wait where there are too many for the processors" {
     blobs_job j.json ".workers = $(nproc) | .epochs = 1000000"
     [ "$(wait_policy env -u OMP_WAIT_POLICY)" = passive ]

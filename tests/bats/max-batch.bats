@@ -28,7 +28,7 @@ EOF
     json_true run/summary.json '[.per_worker[].samples] == [130, 30]'
 }
 
-# bats test_tags=live
+# bats test_tags=live,extra
 @test "the limit of a host holds for a worker that is added" {
     cat >train.py <<'EOF'
 import numpy
@@ -64,7 +64,7 @@ for i, rows in enumerate(ebsp.join({"w": numpy.zeros(3)}, 640, batch=8)):
 EOF
 }
 
-# bats test_tags=live
+# bats test_tags=live,extra
 @test "members that cannot hold a mini-batch wait for a worker, or fail" {
     write_failing_program
     expect 0 run -r run -n 2 -p balance --max-batch 1:2 -- "$python" train.py

@@ -32,6 +32,7 @@ names() { (cd "$EBSP_SRCDIR/$1" && printf '%s\n' *.json | grep -v schema); }
     stdout_has "skipped faults      none was injected"
 }
 
+# bats test_tags=extra
 @test "a folder of the same name is not in the way, a file is meant" {
     mkdir lenet5-digits equal
     expect 0 train lenet5-digits --dry-run
@@ -45,6 +46,7 @@ names() { (cd "$EBSP_SRCDIR/$1" && printf '%s\n' *.json | grep -v schema); }
     stderr_has "ebsp train: lenet5-digits:"
 }
 
+# bats test_tags=extra
 @test "a run of the same name is the run for ebsp inspect" {
     expect 0 train lenet5-digits -q -n 1 --epochs 1 --set data.train=640 \
         --set data.test=128 -r lenet5-digits

@@ -81,6 +81,7 @@ put_back() {
     once run
 }
 
+# bats test_tags=extra
 @test "the run ends without a host that is away, or that was never reached" {
     hold 3
     start run --hosts 127.0.0.1,local -p asp -- ./client

@@ -148,6 +148,7 @@ verdict="no difference found"
     verdict="as the script alone" shares 2 carried positioned
 }
 
+# bats test_tags=extra
 @test "a later comparison finds a history, and the verdict says so" {
     alone remembering
     expect 0 run -r run -n 2 -p "$restless" "${command[@]}"
@@ -189,6 +190,7 @@ verdict="no difference found"
     stderr_has "it cannot share the work, because its loss depends on earlier mini-batches"
 }
 
+# bats test_tags=extra
 @test "a loop shares its work if its augmentation uses earlier samples" {
     alone mosaic
     script_shares 1:1

@@ -11,7 +11,9 @@ holds() {
     passes 2 "papers.py $1" -p "$2"
 }
 
+# bats test_tags=extra
 @test "cocoa.py keeps solution and prediction together" { holds cocoa bsp; }
+# bats test_tags=extra
 @test "own_rates.py with one rate is gradient descent" { holds own_rates bsp; }
 @test "codistill.py learns only from other workers' outputs" { holds codistill bsp; }
 # bats test_tags=slow

@@ -56,6 +56,7 @@ END
     cluster=(-n 3 --hosts "$list" --ssh "$PWD/ssh" --remote-path "$EBSP" --listen "$netns_listen")
 }
 
+# bats test_tags=extra
 @test "shared memory, TCP, TLS and virtual time reach the same bits" {
     local way want options=(--set assignment.type=iid -p gossip:topology=complete)
     expect 0 simulate --train j.json --speeds 1 --json "${options[@]}"
@@ -191,6 +192,7 @@ has_rate() {
     replays_exactly run
 }
 
+# bats test_tags=extra
 @test "hosts that cannot reach each other are named before the start" {
     hosts
     run -5 "${prefix[@]}" "$EBSP" train j.json -r run -q -p gossip "${cluster[@]}"

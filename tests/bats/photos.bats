@@ -71,6 +71,7 @@ kept() { cat cache/ebsp/data/*.json; }
     json_true run/job.json '.input == [3, 64, 64] and .layers[-2].units == 3'
 }
 
+# bats test_tags=extra
 @test "photos are decoded once, by whatever worker" {
     local one file size
     draw photos 60

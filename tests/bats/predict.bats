@@ -59,6 +59,7 @@ train_shapes() {
     [ "$output" = "$one" ]
 }
 
+# bats test_tags=extra
 @test "a broken photo is reported in its place" {
     learn_shapes
     echo 'not a photo' >b.jpg

@@ -134,7 +134,7 @@ END
     stdout_has "none is left"
 }
 
-# bats test_tags=heavy
+# bats test_tags=heavy,extra
 @test "over ssh: the same bits, variables and traceback; another script is named" {
     need_sshd
     start_sshd 127.0.0.1 127.0.0.2

@@ -24,6 +24,7 @@ runs() {
     is_sound run
 }
 
+# bats test_tags=extra
 @test "gossip of all with all is bsp, and a threshold that is always passed is none" {
     expect 0 run -r bsp -n 3 ./client optimizer=0 samples=96
     runs gossip:topology=complete ./client samples=96

@@ -40,6 +40,7 @@ setup() { program_setup; }
     run ! agree plain unequal
 }
 
+# bats test_tags=extra
 @test "connections, pieces, TLS and a slow link give the bits of shared memory" {
     local how n=0
     for how in --transport={auto,tcp} --tls=always --net=1:delay=1; do
@@ -55,6 +56,7 @@ setup() { program_setup; }
     json_true run1/summary.json '.bytes_pulled < 100000'
 }
 
+# bats test_tags=extra
 @test "programs take compressed parameters, and the final ones exactly" {
     local how
     for how in auto tcp; do
@@ -76,6 +78,7 @@ setup() { program_setup; }
     json_true tcp/summary.json '[.bytes_pushed, .bytes_pulled][] / .pushes < 65000'
 }
 
+# bats test_tags=extra
 @test "every policy uses each mini-batch once with a slow worker, and replays" {
     local policy
     for policy in asp ssp dssp backup kasync elasticbsp{,:between=local}; do

@@ -24,6 +24,7 @@ finds() {
     [ ! -e saved ]
 }
 
+# bats test_tags=extra
 @test "each cause of a difference is named, with what mends it" {
     finds 3 summed_loss proof_arrays.py sum
     stdout_has 'reduction=\"sum\"'

@@ -108,15 +108,18 @@ fits_line() {
     as_alone features/groups.py
 }
 
+# bats test_tags=extra
 @test "the example of combine" {
     as_alone features/combine.py
 }
 
+# bats test_tags=extra
 @test "the example of rank and workers" {
     expect 0 run -n 2 -p bsp -- "$python" "$examples/features/own_data.py"
     stdout_has 'weights [1. 2. 3.]'
 }
 
+# bats test_tags=extra
 @test "the example of main_process_first" {
     expect 0 run -r run -n 2 -p balance -- "$python" "$examples/features/cache.py"
     stdout_has 'weights [1. 2. 3.]'
@@ -169,6 +172,7 @@ fits_line() {
     learns transformer.py test_loss '< 1.5' # guessing: 3.1
 }
 
+# bats test_tags=extra
 @test "softmax regression with NumPy" {
     learns softmax.py test_accuracy '> 0.95'
 }
@@ -199,6 +203,7 @@ fits_line() {
     each_batch_once 10 32
 }
 
+# bats test_tags=extra
 @test "the example of ebsp-python(7)" {
     sed -n '/^=head1 NUMPY/,/^=head1/s/^    //p' \
         "$EBSP_SRCDIR/man/ebsp-python.7.pod" >page.py

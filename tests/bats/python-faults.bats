@@ -57,6 +57,7 @@ fails_with() {
     [[ ${stderr_lines[-1]} == *"$1"* ]]
 }
 
+# bats test_tags=extra
 @test "an exception before join or in the loop ends the run's message" {
     fails_with 'ZeroDivisionError: division by zero' -c '1 / 0'
     fails_with 'ValueError: the loop is broken' "$programs/arrays.py" --fail

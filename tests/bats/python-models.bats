@@ -82,6 +82,7 @@ for rank in 0, 1:
     done
 }
 
+# bats test_tags=extra
 @test "the checkpoint has all work of scripts that have not told their epochs" {
     passes 2 'arrays.py --untold' -p gossip:share=0
     stderr_has "the program has not told its epochs"

@@ -25,6 +25,7 @@ needs_gpu() {
     passes 2 'equal.py Adam --loader prefetching --staged' -p bsp
 }
 
+# bats test_tags=extra
 @test "AdamW: two workers equal one process, and names stay plain" {
     needs torch
     passes 2 'equal.py AdamW --loader persistent --schedule after' -p bsp
@@ -143,6 +144,7 @@ rules_hold() {
     jq_true -s 'any(.event == "push" and (.batches | length > 1))' run/events.jsonl
 }
 
+# bats test_tags=extra
 @test "uneven workers use each sample once per epoch" {
     local policy
     for policy in asp ssp elasticbsp elasticbsp:between=local; do
@@ -163,12 +165,14 @@ rules_hold() {
     cmp trained in-run
 }
 
+# bats test_tags=extra
 @test "without epochs the run ends with its programs, and their rest counts" {
     passes 2 'arrays.py --untold --accumulate 4'
     each_batch_once 3 13
     each_sample 3
 }
 
+# bats test_tags=extra
 @test "NumPy: workers with data of their own" {
     passes 2 'arrays.py --own'
     each_sample 3

@@ -58,6 +58,7 @@ END
         sed -n 's/.*FOUND\({.*}\).*/\1/p' >found.json
 }
 
+# bats test_tags=extra
 @test "a page of two runs in a browser" {
     requires command -v gnuplot
     requires command -v chromium

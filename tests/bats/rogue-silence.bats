@@ -45,6 +45,7 @@ setup() {
     lost 2 'iteration 2 has taken .* s so far (limit 40.0 s'
 }
 
+# bats test_tags=extra
 @test "a worker that does not read its parameters is removed" {
     blobs_job job.json '.layers[0].units = 1500 | .epochs = 1 |
         .layers |= .[:2] + [{"type": "dense", "name": "big", "units": 1500}] + .[2:]'
@@ -62,6 +63,7 @@ setup() {
     json_true run/summary.json '.wall_seconds < 5 and .workers_lost == 1'
 }
 
+# bats test_tags=extra
 @test "abort: the exit status is that of the first loss" {
     local deed rejoin
     for deed in garbage@ordered:6 exit:7@ordered:7 exit:0@pushed:8 \

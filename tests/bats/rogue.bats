@@ -50,6 +50,7 @@ frames_at() {
 }
 @test "frames while its push is at the policy" { frames_at pushed bsp; }
 
+# bats test_tags=extra
 @test "frames after STOP: the end of the run is no worse for them" {
     local deeds='' i
     for i in "${frames[@]}"; do deeds+=" frame:$i@stop"; done
@@ -113,6 +114,7 @@ frames_at() {
     lost 13 'ERROR: code 4711 is unknown'
 }
 
+# bats test_tags=extra
 @test "processes that end at each state, with each status" {
     local deeds='' i
     for i in 0 1 2 3 4 5 6 7 8 9 10 70; do deeds+=" exit:$i@ordered"; done
@@ -142,6 +144,7 @@ frames_at() {
     lost 1 'unexpected FETCH'
 }
 
+# bats test_tags=extra
 @test "a few bad pushes are rejected and repeated, and no worker is removed" {
     local policy i
     # No worker pushes more often than the run has updates, so the limit never
@@ -161,6 +164,7 @@ frames_at() {
     done
 }
 
+# bats test_tags=extra
 @test "one that is always bad: removed after --max-bad-pushes, not replaced" {
     local policy
     for policy in "${policies[@]}"; do
@@ -191,6 +195,7 @@ frames_at() {
     stderr_has 'worker 1 (127.0.0.2) is removed: too many bad pushes'
 }
 
+# bats test_tags=extra
 @test "not finite at all workers is a divergence: exit status 9" {
     local policy
     blobs_job real.json '.layers[3] = {"type": "mse"} | .optimizer.lr = 1e6'
@@ -233,6 +238,7 @@ frames_at() {
     done
 }
 
+# bats test_tags=extra
 @test "honest workers: nothing of the job for digits is rejected" {
     expect 0 train "$EBSP_SRCDIR/models/lenet5-digits.json" -r run -q \
         --set epochs=1 --set data.train=2000 --set data.test=200

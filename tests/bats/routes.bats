@@ -126,6 +126,7 @@ has_lost_nobody() {
 
 # ---- hosts ----
 
+# bats test_tags=extra
 @test "a host adds up its workers in shared memory, and sends one vector" {
     machines 2 2
     start
@@ -136,6 +137,7 @@ has_lost_nobody() {
     has_lost_nobody
 }
 
+# bats test_tags=extra
 @test "no gradient leaves the host that has all workers, and it holds one sum" {
     machines 0 3
     start
@@ -172,6 +174,7 @@ has_lost_nobody() {
     ends_well 3
 }
 
+# bats test_tags=extra
 @test "a host with a poor link sums nothing, even if it has the coordinator" {
     machines 1 1 1
     rates 100mbit
@@ -276,6 +279,7 @@ narrow() {
 
 # ---- fewer bits ----
 
+# bats test_tags=extra
 @test "gradients of 16 bits take half the bytes" {
     machines 0 2 1
     netns_rate 0 10mbit
@@ -288,6 +292,7 @@ narrow() {
     grep -q "\"exact_bytes\":$((2 * FLOATS))[,}]" run/events.jsonl
 }
 
+# bats test_tags=extra
 @test "codecs work between hosts, in both directions" {
     machines 0 2 1
     netns_rate 0 10mbit
@@ -298,6 +303,7 @@ narrow() {
 
 # ---- later trainings ----
 
+# bats test_tags=extra
 @test "a second training takes the same routes" {
     machines 0 2 1
     netns_rate 0 10mbit

@@ -75,6 +75,7 @@ has_card() {
     [[ $stderr == *'does not give: draft'* && $stderr != *secret* ]]
 }
 
+# bats test_tags=extra
 @test "PyTorch is the first build that fits the card and works on it" {
     local build
     for build in 130 126 124; do

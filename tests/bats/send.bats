@@ -183,6 +183,7 @@ is_sent() {
 # host_has NAME SCRIPT: a program of the host.
 host_has() { shell_script "$sshd_dir/bin/$1" "$2"; }
 
+# bats test_tags=extra
 @test "a host that cannot run this ebsp gets nothing, and the way out is named" {
     local needed
     needed=$({ ldd "$EBSP" | awk '$3 ~ /^\// && $1 !~ /^lib[cm]\.so/ { print $3 }' &&

@@ -19,6 +19,7 @@ same_bits() {
     json_true "$1-3/summary.json" 'all(.servers[]; .bytes_received > 1000)'
 }
 
+# bats test_tags=extra
 @test "every optimizer of a program gives the bits that it has without them" {
     local optimizer
     for optimizer in 0 1 2 3; do
@@ -27,6 +28,7 @@ same_bits() {
     json_true of3-3/summary.json '.test_loss > 0'
 }
 
+# bats test_tags=extra
 @test "so do clipping, compression, and local steps with an outer optimizer" {
     same_bits clip --set optimizer.clip_norm=0.5 ./client optimizer=2
     same_bits int4 --set compress=int4 --set compress_back=int4 \

@@ -20,6 +20,7 @@ worker_pid() {
         run/events.jsonl | tail -n 1
 }
 
+# bats test_tags=extra
 @test "however many there are, the bits are those of one process" {
     blobs_job job.json
     expect 0 train job.json -r none -q

@@ -215,6 +215,7 @@ gpus_of() {
     [ "$(groups=1+0 gpus_of -N2 -n2 --gpus-per-task=2)" = "n1:1,0 n2:1,0" ]
 }
 
+# bats test_tags=extra
 @test "workers share out the GPUs of their node, however the job asks for them" {
     diff - <(
         gpus_of -N2 --gpus=3 --ntasks-per-node=2

@@ -57,7 +57,7 @@ loses() {
         switched hooked_later
 }
 
-# bats test_tags=torches
+# bats test_tags=torches,heavy
 @test "several networks, penalties, checkpoints and unlike data give the lead's model" {
     splits 2 gan penalty weighed_by_gradient adversarial checkpoints reentrant autocast \
         attacked attacked_often attacked_later adapter outer_adapter other_data other_rates \
@@ -81,6 +81,7 @@ loses() {
     splits 3 epoch_loss gan structured sequence_first other_data prepared compiled
 }
 
+# bats test_tags=extra
 @test "a loop with an optimizer of its own is split, and hears that it has no checkpoint" {
     shares 2 own_optimizer
     stderr_has "no checkpoint can be taken, so a failure loses the work: the program has no"
@@ -148,6 +149,7 @@ loses() {
     stdout_has "split calls had about 100%"
 }
 
+# bats test_tags=extra
 @test "the verdict rests on a test that is repeated" {
     alone couples_later
     script_shares 1:1
@@ -155,6 +157,7 @@ loses() {
     stdout_has "not checked, because calls of Wrapper were split, but it has failed a later test"
 }
 
+# bats test_tags=extra
 @test "a worker whose script changes the weights otherwise leaves, and the run goes on" {
     alone other_weights
     script_shares 1:1
@@ -164,6 +167,7 @@ loses() {
     [ -s out/other_weights ]
 }
 
+# bats test_tags=extra
 @test "an error in ebsp's own work ends the sharing, with one warning" {
     says unreadable "the workers split no further call, because ebsp has failed in one"
     stdout_has "result: $verdict"

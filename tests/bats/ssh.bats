@@ -63,6 +63,7 @@ sshd_commands() {
     within 20 no_processes
 }
 
+# bats test_tags=extra
 @test "a host file, slots and this machine: as many workers as there is room" {
     start_hosts
     printf '%s\n' '# three' '' '127.0.0.1 slots=2 # two' \

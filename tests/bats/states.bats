@@ -60,7 +60,7 @@ ebsp.load(model, "run")
 assert model["half"][2] == model["full"][1] % 1000 and model["full"][1] > 1'
 }
 
-# bats test_tags=sanitized
+# bats test_tags=sanitized,extra
 @test "a checkpoint and a newcomer give their memory back" {
     starts 20 -n 1
     ebsp ctl run checkpoint
@@ -375,6 +375,7 @@ END
     stderr_has 'checkpoint-every takes no checkpoint'
 }
 
+# bats test_tags=extra
 @test "a loop of NumPy without ebsp.combine holds one copy of its model" {
     cat >moves.py <<'END'
 import tracemalloc, numpy, ebsp

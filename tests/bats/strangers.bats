@@ -135,6 +135,7 @@ comes_in() {
     comes_in idle 1000
 }
 
+# bats test_tags=extra
 @test "a worker gets in among strangers that come again at once" {
     comes_in flood 3000
 }

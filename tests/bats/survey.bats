@@ -22,6 +22,7 @@ has_no_port() { [ -z "$(in_netns "$1" ss -Hltn)" ]; }
     run ! grep 'links:' run/log
 }
 
+# bats test_tags=extra
 @test "joiners connect their own workers and dial hosts, but not each other" {
     need_netns
     machines 0 1 0

@@ -181,6 +181,7 @@ members() {
     [[ $output$stderr != *learning* && $output$stderr != *guessing* ]]
 }
 
+# bats test_tags=extra
 @test "no command gives an accuracy to a number that is learned" {
     members >t.csv
     set -- --data t.csv --set 'data.label=age [years]' --epochs 3 \

@@ -223,6 +223,7 @@ load jobs
     stderr_has 'note: --insecure changes nothing'
 }
 
+# bats test_tags=extra
 @test "too few open files for the workers: reported before any process is started" {
     blobs_job j.json
     run --separate-stderr bash -c 'ulimit -n 64; "$@"' - \

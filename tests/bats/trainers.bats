@@ -238,10 +238,12 @@ survives() {
     survives hugging_face_unprepared
 }
 
+# bats test_tags=extra
 @test "Lightning takes a replacement, and is resumed" {
     survives lightning
 }
 
+# bats test_tags=extra
 @test "accelerate takes a replacement, and is resumed" {
     # Its loader reads ahead, so the replacement enters, and the run stops, only
     # between two epochs.

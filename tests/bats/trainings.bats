@@ -25,6 +25,7 @@ equals_alone() {
     json_true run/summary.json ".verdict | ${verdict:-.result == \"same\"}"
 }
 
+# bats test_tags=extra
 @test "each training has its own tensors, and such a run says why it cannot be resumed" {
     arrays ""
     have_passed 2
@@ -41,6 +42,7 @@ equals_alone() {
     stderr_has "serve only the first training"
 }
 
+# bats test_tags=extra
 @test "a worker that chooses another model is removed, in any training" {
     local training
     for training in 1 2; do

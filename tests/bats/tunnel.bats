@@ -77,6 +77,7 @@ find_process() {
     run -1 grep ebsp-reached auto/log plain/log
 }
 
+# bats test_tags=extra
 @test "a program's output and its failure arrive through a tunnel" {
     make_nat 1
     home 0 run -r run -- sh -c 'seq 20000; exec ./client pad=500000 epochs=1'

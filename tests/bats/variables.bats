@@ -63,6 +63,7 @@ END
     "$python" -c 'import sys; sys.exit(sys.version_info >= (3, 11))' || [ "$(<behind)" = once ]
 }
 
+# bats test_tags=extra
 @test "a loop that enters an epoch in its middle, and leaves it early, has to ask for its position" {
     cat >count.py <<'END'
 import sys, numpy as np, ebsp

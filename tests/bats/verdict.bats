@@ -40,6 +40,7 @@ for _ in range(ebsp.epoch(), 1 + ("again" in sys.argv)):
 EOF
 }
 
+# bats test_tags=extra
 @test "what was not examined is not checked, and whole mini-batches need no check" {
     write_program
     judges not_checked 'result: not checked, because a run cannot examine' \
@@ -58,6 +59,7 @@ EOF
     stderr_has 'ebsp run --resume continues it'
 }
 
+# bats test_tags=extra
 @test "local steps and compression are named" {
     write_program
     judges different 'because the workers take local steps' \
@@ -75,6 +77,7 @@ EOF
     [[ $stderr != *multiplies* ]]
 }
 
+# bats test_tags=extra
 @test "a resumed run keeps the verdict of its earlier steps" {
     write_program
     local program=(-- "$python" train.py windows)
@@ -88,6 +91,7 @@ EOF
     stdout_has "result: not checked, because the lead's script has missed steps"
 }
 
+# bats test_tags=extra
 @test "the command that compares can be pasted" {
     mkdir "it's here"
     cat >"it's here/train.py" <<'EOF'

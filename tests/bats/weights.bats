@@ -39,6 +39,7 @@ build_template() {
 
 momentum=(--set optimizer.momentum=0.5)
 
+# bats test_tags=extra
 @test "stale pushes count less under the template, with and without momentum" {
     build_template
     equals_numpy mean ./mine.so

@@ -16,6 +16,7 @@ all_applied() {
 
 # ---- NumPy ----
 
+# bats test_tags=extra
 @test "NumPy: windows give the model of the script alone, with one call each" {
     passes 2 "windows_arrays.py 5" -p "$restless"
     stdout_has "result: not checked, because a run cannot see how a loop of NumPy adds"
@@ -40,6 +41,7 @@ all_applied() {
     stderr_has "but might with gradient accumulation"
 }
 
+# bats test_tags=extra
 @test "a worker that cannot hold a mini-batch gets none" {
     passes 2 "windows_arrays.py 5" -p "$restless" --max-batch 0:2
     jq_true -s 'map(select(.event == "push" and .rank == 0)) | length > 0 and
