@@ -28,7 +28,7 @@ extern "C" {
 #endif
 
 #define EBSP_CLIENT_ABI_MAJOR 1
-#define EBSP_CLIENT_ABI_MINOR 16
+#define EBSP_CLIENT_ABI_MINOR 17
 
 /* Results.  After a negative one ebsp_client_error has the reason. */
 enum {
@@ -281,6 +281,29 @@ const char *ebsp_client_error(void);
 /* Since 1.16.  EBSP_CLIENT_ABI_MINOR of the library that is loaded. */
 uint32_t ebsp_client_abi_minor(void);
 
+/* ---- the journal (ABI 1.17) ---------------------------------------------- */
+
+/* A run stores one sequence of bytes for its program.  It outlives trainings,
+ * workers and sessions of the run. */
+#define EBSP_JOURNAL_LIMIT 268435456u
+
+struct ebsp_bytes {
+    const void *at;
+    uint64_t n;
+};
+
+/* Cuts the journal to `offset`, appends n bytes, and waits for no answer.  The
+ * run has them before it learns of a later call of this worker.  The call does
+ * nothing unless this worker leads, `offset` is not beyond the end, and the
+ * bytes end within the limit. */
+int32_t ebsp_write_journal(struct ebsp_run *run, uint64_t offset,
+                           const void *bytes, uint64_t n);
+/* Gets some bytes from `offset` on, which are valid until the next call.  There
+ * are none at the end, or if the run has lost its coordinator for good.  It may
+ * be called while another call waits for its result. */
+int32_t ebsp_read_journal(struct ebsp_run *run, uint64_t offset,
+                          struct ebsp_bytes *got, int64_t timeout_ms);
+
 /* ---- lockstep (ABI 1.1) -------------------------------------------------- */
 
 /* Every worker runs every step, on its share of one mini-batch, and steps its
@@ -398,11 +421,6 @@ enum {
 /* Since 1.15, in an optional PLAIN.  The caller is within its steps until its
  * next call that is not optional. */
 #define EBSP_COLLECT_BEGINS 1073741824u
-
-struct ebsp_bytes {
-    const void *at;
-    uint64_t n;
-};
 
 struct ebsp_collective {
     uint32_t struct_size, kind, flags; /* EBSP_COLLECT_* */

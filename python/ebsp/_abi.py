@@ -7,7 +7,7 @@ from ctypes import (CDLL, POINTER, Structure, c_char, c_char_p, c_double,
 from ._error import PACKAGE, Error
 
 SONAME = "libebsp.so.1"
-CLIENT_ABI_MINOR = 16
+CLIENT_ABI_MINOR = 17
 
 OK, AGAIN, END, FAILED, LOST = 0, 2, 3, -1, -2
 TENSOR_TRAINED, TENSOR_LEVEL = 0, 1
@@ -16,6 +16,7 @@ OPTIMIZER_OWN, OPTIMIZER_SGD, OPTIMIZER_ADAM, OPTIMIZER_ADAMW = 0, 1, 2, 3
 ORDER_KEEP, ORDER_LOCAL, ORDER_OVER, ORDER_FRESH = 1, 2, 4, 8
 MAX_ADDENDS = 1024
 MAX_NOTICE = 8000
+JOURNAL_LIMIT = 256 << 20
 SKETCH_SIZE = 16
 START_MOVING_SUMS, START_RESCUES, START_WHOLE_STEPS = 1, 2, 4
 (COLLECT_ENTER, COLLECT_STEP, COLLECT_PLAIN, COLLECT_STATE,
@@ -234,6 +235,8 @@ def load_library() -> CDLL:
                              c_uint64, POINTER(c_uint64)]
     lib.ebsp_cut.restype = c_uint64
     lib.ebsp_add_up.argtypes = [run, POINTER(Total), c_int64]
+    lib.ebsp_write_journal.argtypes = [run, c_uint64, c_char_p, c_uint64]
+    lib.ebsp_read_journal.argtypes = [run, c_uint64, POINTER(Bytes), c_int64]
     lib.ebsp_sum_early.argtypes = [run, POINTER(Parts)]
     lib.ebsp_early_result.argtypes = [run, POINTER(Parts), c_int64]
     lib.ebsp_tell_passes.argtypes = [run, POINTER(Passes)]

@@ -3,7 +3,7 @@
  * open.c (joining), exchange.c (pushes, orders, numbers), batch.c (data),
  * total.c (sums over workers), lockstep.c (collective calls), early.c (sums
  * ahead of a call), cut.c (shares), grants.c (planned windows), memory.c (the
- * vectors), state.c (states).
+ * vectors), state.c (states), journal.c (the journal).
  *
  * The library lives in the user's process and needs only libc. */
 #ifndef EBSP_CLIENT_CLIENT_IMPL_H
@@ -75,6 +75,13 @@ struct ebsp_run {
         struct ebsp_grant news; /* struct_size 0: none has come */
     } window;
 
+    struct {
+        bool
+            is_reading; /* from `offset` on, and the answer will come on `fd` */
+        int fd;
+        uint64_t offset;
+    } journal;
+
     /* The rest belongs to ebsp_batch. */
     struct packet_batch queue[PACKET_MAX_HAND]; /* ring of dealt mini-batches */
     uint64_t n_dealt, n_taken;
@@ -138,6 +145,9 @@ void client_shed_memory(struct ebsp_run *run, const struct ebsp_collective *c);
 /* grants.c */
 /* The program has made a collective call of this kind. */
 void client_interrupt_window(struct ebsp_run *run, uint32_t kind);
+
+/* journal.c */
+void client_end_reading(struct ebsp_run *run);
 
 /* signals.c */
 /* Puts a handler before those that the program has now. */

@@ -12,6 +12,7 @@ libebsp_so_1_SOURCES = \
 	src/client/exchange.c \
 	src/client/early.c \
 	src/client/grants.c \
+	src/client/journal.c \
 	src/client/lockstep.c \
 	src/client/memory.c \
 	src/client/open.c \

@@ -233,6 +233,7 @@ ebsp_close(struct ebsp_run *run)
     if (run->deal_fd >= 0)
         close(run->deal_fd);
     client_forget_notes(run);
+    client_end_reading(run);
     free(run->offset);
     free(run->narrow_offset);
     free(run);

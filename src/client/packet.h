@@ -15,6 +15,9 @@
  *                                     another thread can wait for it
  *   TOTAL                ---------->
  *                        <----------  TOTAL
+ *   WRITE_JOURNAL        ---------->  these two also in lockstep
+ *   READ_JOURNAL         ---------->  with a socket
+ *                        <----------  READ_JOURNAL, on that socket
  *
  * In lockstep MEMORY is followed by:
  *
@@ -58,6 +61,7 @@
 #define PACKET_MAX_ADDENDS 1024
 #define PACKET_MAX_PARTS   4096
 #define PACKET_MAX_PASSES  1024
+#define PACKET_MAX_JOURNAL ((size_t)128 << 10)
 #define PACKET_MAX_HAND    8192 /* mini-batches dealt and not yet pushed */
 #define PACKET_ALIGN       16   /* floats: each tensor begins at a multiple */
 
@@ -87,7 +91,9 @@ enum packet_type {
      * the next such packet, or a call ENTER. */
     PACKET_SUMS,
     PACKET_STATE,
-    PACKET_LAST = PACKET_STATE
+    PACKET_WRITE_JOURNAL,
+    PACKET_READ_JOURNAL,
+    PACKET_LAST = PACKET_READ_JOURNAL
 };
 
 struct packet_head {
@@ -199,6 +205,12 @@ struct packet_total {
     struct packet_head head;
     uint64_t key;
     uint32_t epoch, workers;
+};
+
+/* Then the bytes that are written, or those that were read. */
+struct packet_journal {
+    struct packet_head head;
+    uint64_t offset;
 };
 
 /* As in struct ebsp_collective.  Then a byte for each tensor, 1: present, and

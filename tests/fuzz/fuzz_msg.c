@@ -274,6 +274,9 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     case MSG_TOTAL:
         TRY(total);
         break;
+    case MSG_JOURNAL:
+        TRY(journal);
+        break;
     case MSG_LINK:
         TRY(link);
         break;

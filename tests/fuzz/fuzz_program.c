@@ -83,6 +83,20 @@ read_passes(const void *bytes, size_t n)
 }
 
 static void
+relay_journal(const void *bytes, size_t n)
+{
+    struct buf body = BUF_INIT(FRAME_MAX_BODY);
+    struct msg_journal m;
+
+    if (packet_in_journal(&m, bytes, n, NULL) != 0)
+        return;
+    msg_put_journal(&body, &m);
+    if (msg_get_journal(&m, body.data, body.len, NULL) != 0)
+        abort();
+    buf_release(&body);
+}
+
+static void
 read_messages(const void *bytes, size_t n)
 {
     struct msg_setting setting;
@@ -112,6 +126,9 @@ LLVMFuzzerTestOneInput(const unsigned char *data, size_t n)
         read_messages(bytes, len);
         if (packet_get_type(bytes, len) == PACKET_PASSES)
             read_passes(bytes, len);
+        else if (packet_get_type(bytes, len) == PACKET_WRITE_JOURNAL ||
+                 packet_get_type(bytes, len) == PACKET_READ_JOURNAL)
+            relay_journal(bytes, len);
         else if (model.t.n > 0 && packet_get_type(bytes, len) == PACKET_COLLECT)
             relay_collect(&model, bytes, len);
         else if (model.t.n > 0 && packet_get_type(bytes, len) != 0)

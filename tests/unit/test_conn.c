@@ -319,7 +319,7 @@ test_thrown_out(void)
                "bulk over the limit");
     frame_encode(head, MSG_PUSH, NULL, 0, NULL, 0);
     head[4] = 99;
-    thrown_out(head, sizeof head, "peer speaks protocol 99, this is 16",
+    thrown_out(head, sizeof head, "peer speaks protocol 99, this is 17",
                "another version");
 }
 

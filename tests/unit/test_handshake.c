@@ -465,7 +465,7 @@ test_impostors(void)
            "frame: bulk of 4 bytes, expected at most 0", "bulk for a stranger");
     frame[4] = 99;
     is_str(impostor(frame, sizeof frame, false, false),
-           "peer speaks protocol 99, this is 16", "another version");
+           "peer speaks protocol 99, this is 17", "another version");
 }
 
 static void
@@ -499,7 +499,7 @@ test_busy_worker(void)
     WAIT(&f.w, f.w.client.n_ready);
     uv_close((uv_handle_t *)&timer, NULL);
     bare_close(&other);
-    is_str(fake_end(&f), "peer speaks protocol 99, this is 16",
+    is_str(fake_end(&f), "peer speaks protocol 99, this is 17",
            "what came in time is read before it is late");
 
     fake_init(&f, 200);

@@ -770,7 +770,7 @@ int
 main(void)
 {
     is_str(msg_name(MSG_CHALLENGE), "CHALLENGE", "first name");
-    is_str(msg_name(MSG_LAST), "RESCUE", "last name");
+    is_str(msg_name(MSG_LAST), "JOURNAL", "last name");
     is_str(msg_name(0), "?", "no message");
     is_str(msg_name(MSG_LAST + 1), "?", "unknown message");
     is_str(msg_name(65535), "?", "greatest type");

@@ -6,7 +6,7 @@ import os
 import threading
 import weakref
 from ctypes import (addressof, c_double, c_float, c_int64, c_uint8, c_uint64,
-                    c_void_p, sizeof)
+                    c_void_p, sizeof, string_at)
 from math import prod
 from typing import (Any, Callable, Iterable, Mapping, NamedTuple, Sequence,
                     Tuple)
@@ -228,6 +228,26 @@ class Client:
         with self._lock:
             self._check(self._lib.ebsp_report(self._run, kind, text.encode(),
                                               samples))
+
+    def write_journal(self, offset: int, data: bytes) -> None:
+        """Cuts the run's journal to `offset` and appends `data`, if this
+        worker leads. It waits for no answer."""
+        with self._lock:
+            result = self._lib.ebsp_write_journal(self._run, offset, data,
+                                                  len(data))
+        if result != _abi.LOST:
+            self._check(result)
+
+    def read_journal(self, offset: int) -> bytes:
+        """Returns some bytes from `offset` on. There are none at the end, or
+        if the coordinator is gone."""
+        got, result = _abi.Bytes(), _abi.AGAIN
+        while result == _abi.AGAIN:
+            result = self._lib.ebsp_read_journal(self._run, offset, got,
+                                                 TIMEOUT_MS)
+        if result != _abi.LOST:
+            self._check(result)
+        return string_at(got.at, got.n) if got.n else b""
 
     def _call_until_answered(self, name: str, answer: object) -> int:
         function = getattr(self._lib, name)

@@ -12,6 +12,7 @@
 #include "core/checkpoint/checkpoint_impl.h"
 #include "core/checkpoint/manifest.h"
 #include "core/checkpoint/program_state.h"
+#include "core/rundir/journal.h"
 #include "core/rundir/rundir.h"
 #include "net/io/blob/blob.h"
 #include "net/wire/frame.h"
@@ -523,6 +524,7 @@ checkpoint_write(const struct checkpoint_place *place, const struct snapshot *s,
     bool same = false;
     int r = dir && draft ? find_same(dir, s, &same, err) : err_nomem(err);
 
+    journal_sync(place->run); /* a program that resumes reads it up to here */
     if (r == 0 && !same &&
         (fs_remove(draft, err) != 0 || write_files(draft, place, s, err) != 0 ||
          rundir_remove_checkpoint(place->run, version, err) != 0))

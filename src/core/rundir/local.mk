@@ -10,6 +10,7 @@ libebsp_a_SOURCES += \
 	src/core/rundir/events_read.c src/core/rundir/events_read.h \
 	src/core/rundir/follow.c src/core/rundir/follow.h \
 	src/core/rundir/gain.c src/core/rundir/gain.h \
+	src/core/rundir/journal.c src/core/rundir/journal.h \
 	src/core/rundir/verdict.c src/core/rundir/verdict.h \
 	src/core/rundir/mix_effect.c src/core/rundir/mix_effect.h \
 	src/core/rundir/outputs.c src/core/rundir/outputs.h \

@@ -132,6 +132,7 @@ libebsp_a_SOURCES += \
 	src/live/coordinator/program/engine.c \
 	src/live/coordinator/program/frames.c \
 	src/live/coordinator/program/join.c \
+	src/live/coordinator/program/journal.c \
 	src/live/coordinator/program/models.c \
 	src/live/coordinator/program/model_text.c \
 	src/live/coordinator/program/model_text.h \

@@ -23,6 +23,7 @@ libebsp_a_SOURCES += \
 	src/live/worker/agent/grants.c src/live/worker/agent/grants.h \
 	src/live/worker/agent/blobs.c src/live/worker/agent/blobs.h \
 	src/live/worker/agent/call_times.c src/live/worker/agent/call_times.h \
+	src/live/worker/agent/journal.c src/live/worker/agent/journal.h \
 	src/live/worker/agent/lockstep.c \
 	src/live/worker/agent/master.c \
 	src/live/worker/agent/ahead.c \

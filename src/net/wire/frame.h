@@ -25,7 +25,7 @@ struct err;
 /* How the error begins for a frame of another version. */
 #define FRAME_OTHER_VERSION "peer speaks protocol"
 
-#define WIRE_VERSION     16
+#define WIRE_VERSION     17
 #define FRAME_MAGIC      UINT32_C(0x50534245)
 #define FRAME_HEAD_BYTES 40
 #define FRAME_MAX_BODY   ((uint32_t)1 << 20)

@@ -80,6 +80,7 @@ static const char *const names[] = {
     [MSG_GRANT] = "GRANT",
     [MSG_BLOB] = "BLOB",
     [MSG_RESCUE] = "RESCUE",
+    [MSG_JOURNAL] = "JOURNAL",
 };
 
 const char *

@@ -89,9 +89,10 @@ enum msg_type {
     MSG_MISSING, /* msg_servers.h */
     MSG_PASSES,  /* from here on: msg_windows.h */
     MSG_GRANT,
-    MSG_BLOB,   /* msg_blob.h */
-    MSG_RESCUE, /* its body is a record of checkpoint/rescue.h */
-    MSG_LAST = MSG_RESCUE
+    MSG_BLOB,    /* msg_blob.h */
+    MSG_RESCUE,  /* its body is a record of checkpoint/rescue.h */
+    MSG_JOURNAL, /* msg_program.h */
+    MSG_LAST = MSG_JOURNAL
 };
 const char *msg_name(uint16_t type); /* "ORDER"; "?" when unknown */
 

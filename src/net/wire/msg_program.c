@@ -78,6 +78,17 @@ msg_put_total(struct buf *b, const struct msg_total *m)
         buf_f64(b, m->value[i]);
 }
 
+void
+msg_put_journal(struct buf *b, const struct msg_journal *m)
+{
+    buf_u8(b, (uint8_t)m->verb);
+    buf_u64(b, m->serial);
+    buf_u64(b, m->offset);
+    buf_u32(b, m->n);
+    if (m->n > 0)
+        buf_add(b, m->bytes, m->n);
+}
+
 /* ---- decoding ------------------------------------------------------------ */
 
 static int
@@ -208,4 +219,24 @@ msg_get_total(struct msg_total *m, const void *p, size_t n, struct err *err)
     for (uint32_t i = 0; i < m->n && i < WIRE_MAX_ADDENDS; i++)
         m->value[i] = rd_f64(&r);
     return check(rd_done(&r) && m->n <= WIRE_MAX_ADDENDS, MSG_TOTAL, err);
+}
+
+int
+msg_get_journal(struct msg_journal *m, const void *p, size_t n, struct err *err)
+{
+    struct rd r;
+    uint8_t verb;
+    bool has_bytes;
+
+    rd_init(&r, p, n);
+    verb = rd_u8(&r);
+    has_bytes = verb == MSG_JOURNAL_WRITE || verb == MSG_JOURNAL_BYTES;
+    m->verb = (enum msg_journal_verb)verb;
+    m->serial = rd_u64(&r);
+    m->offset = rd_u64(&r);
+    m->n = rd_u32(&r);
+    m->bytes = rd_skip(&r, m->n);
+    return check(rd_done(&r) && verb <= MSG_JOURNAL_BYTES &&
+                     m->n <= (has_bytes ? WIRE_MAX_JOURNAL : 0),
+                 MSG_JOURNAL, err);
 }

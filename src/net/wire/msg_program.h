@@ -18,6 +18,7 @@
  *              <------------------  USED, PUSH  and so on
  *              <------------------  TOTAL       answered by TOTAL
  *              <------------------  TELL        at any time
+ *              <------------------  JOURNAL     likewise, answered by JOURNAL
  *              <------------------  BYE         when the program has ended
  *
  * The mini-batches that a process is dealt have serial numbers from 0, by which
@@ -32,6 +33,7 @@
 #define WIRE_MAX_DEALT   8192 /* mini-batches dealt and not yet used */
 #define WIRE_MAX_NOTICE  8000 /* bytes that the lead tells the others */
 #define WIRE_MAX_ADDENDS 1024
+#define WIRE_MAX_JOURNAL ((size_t)128 << 10) /* bytes in one message */
 
 enum {
     MSG_DEAL_ANSWERS = 1u << 0, /* an ASK; else an ORDER follows, with: */
@@ -97,6 +99,21 @@ struct msg_total {
     double value[WIRE_MAX_ADDENDS];
 };
 
+enum msg_journal_verb {
+    MSG_JOURNAL_WRITE, /* of an agent: cuts to `offset`, and appends */
+    MSG_JOURNAL_TAKEN, /* the writes up to `serial` need not be repeated */
+    MSG_JOURNAL_READ,  /* of an agent */
+    MSG_JOURNAL_BYTES  /* answers the read with this serial number */
+};
+
+/* An agent numbers its writes from 1, and likewise its reads. */
+struct msg_journal {
+    enum msg_journal_verb verb;
+    uint64_t serial, offset;
+    uint32_t n; /* 0 unless the verb is WRITE or BYTES */
+    const uint8_t *bytes;
+};
+
 /* The caller appends the arrays, in the order of the struct. */
 void msg_put_deal(struct buf *b, const struct msg_deal *m);
 void msg_put_ask(struct buf *b, const struct msg_ask *m);
@@ -104,6 +121,8 @@ void msg_put_used(struct buf *b, const struct msg_used *m);
 void msg_put_setting(struct buf *b, const struct msg_setting *m);
 void msg_put_number(struct buf *b, const struct msg_number *m);
 void msg_put_total(struct buf *b, const struct msg_total *m);
+/* This one appends the bytes, too. */
+void msg_put_journal(struct buf *b, const struct msg_journal *m);
 
 /* ERR_PROTO. */
 int msg_get_deal(struct msg_deal *m, const void *p, size_t n, struct err *err);
@@ -112,6 +131,8 @@ int msg_get_used(struct msg_used *m, const void *p, size_t n, struct err *err);
 int msg_get_number(struct msg_number *m, struct rd *r, struct err *err);
 int msg_get_total(struct msg_total *m, const void *p, size_t n,
                   struct err *err);
+int msg_get_journal(struct msg_journal *m, const void *p, size_t n,
+                    struct err *err);
 /* ERR_CONFIG for a value that no optimizer takes. */
 int msg_get_setting(struct msg_setting *m, struct rd *r, struct err *err);
 

@@ -71,6 +71,7 @@ on_bye(struct worker_slot *w, const struct frame_head *h, const void *body,
 
 static const struct slot_frame frames[] = {
     {MSG_COLLECT, lockstep_may_call, lockstep_place_note, lockstep_on_collect},
+    {MSG_JOURNAL, program_may_use_journal, NULL, program_on_journal},
     {MSG_REPORT, program_is_accepted, NULL, lockstep_on_report},
     {MSG_SCRIPT, program_is_joined, NULL, program_on_script},
     {MSG_MODEL, program_is_joined, NULL, lockstep_on_model},

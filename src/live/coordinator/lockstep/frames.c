@@ -191,6 +191,21 @@ on_report(struct worker_slot *w, const struct frame_head *h, const void *body,
     return 0;
 }
 
+/* In an outage of all members the lead passes from one to the next while they
+ * are cut off.  The first may still go on, unless a successor has written. */
+static int
+on_journal(struct worker_slot *w, const struct frame_head *h, const void *body,
+           struct err *err)
+{
+    const struct coordinator *co = w->coordinator;
+    bool may_lead_again = may_give_state(w) &&
+                          co->program->journal.writer == w &&
+                          lockstep_count_members(co) == 0;
+
+    return program_take_journal(w, h, body,
+                                w->rank == co->lead || may_lead_again, err);
+}
+
 /* True if no worker is left, although the training has not come to an end. */
 static bool
 is_deserted(const struct coordinator *co)
@@ -257,6 +272,7 @@ const struct slot_frame lockstep_frames[] = {
     {MSG_RECEIPT, routes_may_send, NULL, routes_on_receipt},
     {MSG_REPEAT, routes_may_send, NULL, routes_on_repeat},
     {MSG_TELL, program_is_accepted, NULL, program_on_tell},
+    {MSG_JOURNAL, program_may_use_journal, NULL, on_journal},
     {MSG_REPORT, program_is_accepted, NULL, on_report},
     {MSG_SCRIPT, program_is_joined, NULL, program_on_script},
     {MSG_TRAINER, program_is_joined, NULL, program_on_trainer},

@@ -25,6 +25,7 @@ program_load(struct coordinator *co, struct err *err)
     EACH_SLOT (w, co)
         w->program = &p->slot[w->rank];
     p->reserved_fd = -1;
+    p->journal.file.run = co->c.run;
     trained_model_init_only(co);
     if (co->c.resume && checkpoint_check_resumable(co->c.resume, err) != 0)
         return err_wrap(err, "resume");
@@ -58,6 +59,7 @@ program_close(struct coordinator *co)
         program_forget_totals(w);
         program_drop_model(w);
     }
+    journal_close(&co->program->journal.file);
     command_release(&co->program->command);
     dealer_release(&co->program->dealer);
     if (co->program->reserved_fd >= 0)

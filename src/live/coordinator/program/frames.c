@@ -237,6 +237,7 @@ const struct slot_frame program_frames[] = {
     {MSG_ASK, program_is_accepted, NULL, program_on_ask},
     {MSG_TOTAL, program_is_accepted, NULL, program_on_total},
     {MSG_TELL, program_is_accepted, NULL, program_on_tell},
+    {MSG_JOURNAL, program_may_use_journal, NULL, program_on_journal},
     {MSG_REPORT, program_is_accepted, NULL, on_report},
     {MSG_SCRIPT, program_is_joined, NULL, program_on_script},
     {MSG_TRAINER, program_is_joined, NULL, program_on_trainer},

@@ -13,6 +13,7 @@
  *   models.c  work that stays in a worker's own model, which its agent holds
  *   pushes.c  what a push stands for; the mini-batches of a bad one
  *   totals.c  sums of the programs' numbers
+ *   journal.c the bytes that the lead stores for all programs
  *   frames.c  which frames of wire/msg_program.h may come when; TELL, REPORT
  *   ending.c  programs that end, early or after the run */
 #ifndef EBSP_LIVE_COORDINATOR_PROGRAM_PROGRAM_H
@@ -21,6 +22,7 @@
 #include "base/buf.h"
 #include "core/job/command/command.h"
 #include "core/ledger/dealer.h"
+#include "core/rundir/journal.h"
 #include "live/coordinator/coordinator_impl.h"
 #include "net/wire/msg_lockstep.h"
 #include "net/wire/msg_program.h"
@@ -87,6 +89,7 @@ struct slot_program {
     struct totals *totals; /* its last numbers for totals.c, or NULL */
     uint64_t card[16];     /* the identities of its first GPUs */
     size_t n_cards;
+    uint64_t last_write; /* the serial number of its last one to the journal */
     bool has_sent_script;
     bool has_trainer; /* which waits for the answer to TRAINER */
     /* Warnings have said in what it differs from the run. */
@@ -135,6 +138,11 @@ struct run_program {
      * again might do the same. */
     bool may_not_return;
     uint64_t n_reached; /* the script is known to have so many whole steps */
+    struct {
+        struct journal file;
+        const struct worker_slot *writer; /* the last one, or NULL */
+        bool has_failed;
+    } journal;
 
     struct slot_program slot[]; /* the workers' slots point here */
 };
@@ -326,6 +334,14 @@ int program_on_total(struct worker_slot *w, const struct frame_head *h,
 /* Answers the workers that need not wait for their sums any longer. */
 void program_answer_totals(struct coordinator *co);
 void program_forget_totals(struct worker_slot *w);
+
+/* journal.c */
+bool program_may_use_journal(const struct worker_slot *w);
+int program_on_journal(struct worker_slot *w, const struct frame_head *h,
+                       const void *body, struct err *err);
+/* Like program_on_journal, but the caller says whether a write counts. */
+int program_take_journal(struct worker_slot *w, const struct frame_head *h,
+                         const void *body, bool leads, struct err *err);
 
 /* frames.c */
 extern const struct slot_frame program_frames[];

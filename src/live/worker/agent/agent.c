@@ -67,6 +67,7 @@ on_connected(struct worker *w)
 
     if (a->stage <= AGENT_DESCRIBED && !a->script_text.bad)
         agent_send(a, MSG_SCRIPT, &a->script_text);
+    agent_journal_repeat(a);
     agent_report_trainer(a);
     agent_send_told(a);
     if (a->ask.wants)
@@ -96,6 +97,16 @@ on_lost(struct worker *w)
     mesh_close_all(a->mesh, false);
     a->way->on_lost(a);
     agent_rescue_divert_signals(a, clock_now_ns());
+}
+
+/* A program that waits for the journal could not give its state. */
+static bool
+on_give_up(struct worker *w, const struct err *why)
+{
+    struct agent *a = w->model->engine_state;
+
+    agent_journal_end_read(&a->journal);
+    return agent_rescue_begin(w, why);
 }
 
 static void
@@ -486,6 +497,7 @@ agent_free(struct agent *a)
     close_socket(a->listen_fd);
     turns_close(&a->turns);
     agent_findings_release(&a->findings);
+    agent_journal_release(&a->journal);
     close_socket(a->fd);
     agent_forget_model(a);
     agent_blobs_release(&a->blobs);
@@ -522,6 +534,7 @@ release(struct worker *w, struct err *failure)
 static const struct worker_frame frames[] = {
     {MSG_DEAL, agent_on_deal, NULL},
     {MSG_TOTAL, agent_on_total, NULL},
+    {MSG_JOURNAL, agent_on_journal, NULL},
     {MSG_LINK, on_link, NULL},
     {MSG_SCRIPT, on_script, NULL},
     {MSG_TRAINER, agent_on_trainer_declined, NULL},
@@ -545,7 +558,7 @@ const struct engine worker_agent_engine = {
     .on_connected = on_connected,
     .on_ready = on_ready,
     .on_beat = on_beat,
-    .on_give_up = agent_rescue_begin,
+    .on_give_up = on_give_up,
     .is_busy = is_busy,
     .is_finishing = agent_is_finishing,
     .order = agent_order,

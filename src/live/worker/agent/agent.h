@@ -7,6 +7,7 @@
  *   env.c     the program's environment
  *   socket.c  the program's connection: joining, memory, packets
  *   signal.c  signals that the program has put off
+ *   journal.c its writes and reads of the run's journal
  * What follows the joining depends on the way in which the program runs:
  *   step.c      it is dealt mini-batches: from an order to its push
  *               (total.c: its sums over the workers; ahead.c: its steps
@@ -27,6 +28,7 @@
 #include "hosts/launch/guard.h"
 #include "live/worker/agent/blobs.h"
 #include "live/worker/agent/findings.h"
+#include "live/worker/agent/journal.h"
 #include "live/worker/agent/packet_in.h"
 #include "live/worker/agent/rescue.h"
 #include "live/worker/agent/turns.h"
@@ -55,7 +57,7 @@ struct agent;
 struct agent_way {
     /* Optional.  The program has got its memory. */
     int (*on_accepted)(struct agent *a, struct err *err);
-    /* Handles a packet of n bytes in a->packet, other than TELL and REPORT. */
+    /* Handles a packet of n bytes in a->packet, which socket.c leaves to it. */
     int (*on_packet)(struct agent *a, uint32_t type, size_t n, struct err *err);
     /* The coordinator is connected, and the program waits for it. */
     void (*on_waiting)(struct agent *a);
@@ -98,6 +100,7 @@ struct agent {
     struct guard guard;
     struct turns turns;
     struct agent_findings findings;
+    struct agent_journal journal;
     struct activity activity;
     bool is_prompt;     /* the program has called since the last heartbeat */
     bool has_joined;    /* the run has answered the program */

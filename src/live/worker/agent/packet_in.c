@@ -21,6 +21,7 @@
 static_assert(PACKET_ALIGN == SEGMENT_ALIGN, "both sides compute offsets");
 static_assert(PACKET_MAX_HAND == WIRE_MAX_DEALT, "both sides queue as many");
 static_assert(PACKET_MAX_NOTICE == WIRE_MAX_NOTICE, "a notice is passed on");
+static_assert(PACKET_MAX_JOURNAL == WIRE_MAX_JOURNAL, "a piece is passed on");
 static_assert(PACKET_MAX_GROUPS == PROGRAM_MAX_GROUPS, "a PUSH has to fit");
 static_assert(PACKET_MAX_MEMBERS == WIRE_MAX_MEMBERS, "a RESULT has to fit");
 static_assert(PACKET_MAX_TENSORS == WIRE_MAX_TENSORS, "a RESULT has to fit");
@@ -257,6 +258,24 @@ packet_in_tell(const void *bytes, size_t n, struct buf *to, struct err *err)
         msg_put_number(to, &m);
     }
     return buf_ok(to, err);
+}
+
+int
+packet_in_journal(struct msg_journal *m, const void *bytes, size_t n,
+                  struct err *err)
+{
+    struct packet_journal p;
+    struct packet_arrays in = packet_read(&p, sizeof p, bytes, n);
+
+    *m = (struct msg_journal){.verb = MSG_JOURNAL_READ, .offset = p.offset};
+    if (p.head.type == PACKET_READ_JOURNAL)
+        return 0;
+    if (in.n > PACKET_MAX_JOURNAL)
+        return fail_malformed(err);
+    m->verb = MSG_JOURNAL_WRITE;
+    m->n = (uint32_t)in.n;
+    m->bytes = (const uint8_t *)in.bytes;
+    return 0;
 }
 
 static uint64_t

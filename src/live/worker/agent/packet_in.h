@@ -43,6 +43,11 @@ int packet_in_tell(const void *bytes, size_t n, struct buf *to,
 int packet_in_passes(struct packet_passes *p, const void *bytes, size_t n,
                      struct buf *passes, struct err *err);
 
+struct msg_journal;
+/* WRITE_JOURNAL or READ_JOURNAL.  The bytes stay in the packet. */
+int packet_in_journal(struct msg_journal *m, const void *bytes, size_t n,
+                      struct err *err);
+
 struct msg_collect;
 /* Leaves `present` in the packet; a short note follows it there. */
 int packet_in_collect(struct msg_collect *m, int64_t *ahead_ns,

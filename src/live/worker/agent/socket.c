@@ -203,6 +203,8 @@ on_packet(struct agent *a, size_t n, struct err *err)
         agent_on_signal(a, n);
         return 0;
     }
+    if (type == PACKET_WRITE_JOURNAL || type == PACKET_READ_JOURNAL)
+        return agent_journal_on_packet(a, n, err);
     if (type != PACKET_TELL)
         return a->way->on_packet(a, type, n, err);
     if (packet_in_tell(a->packet, n, &a->told, err) != 0)
