@@ -104,6 +104,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_dealt/steps/run.py \
 	python/ebsp/_dealt/steps/samples.py \
 	python/ebsp/_dealt/steps/table.py \
+	python/ebsp/_dealt/steps/values.py \
 	python/ebsp/_dealt/torch/__init__.py \
 	python/ebsp/_dealt/torch/loader.py \
 	python/ebsp/_dealt/torch/optimizer.py \
@@ -150,6 +151,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_follow/loop.py \
 	python/ebsp/_follow/parts.py \
 	python/ebsp/_follow/readings.py \
+	python/ebsp/_follow/repeats.py \
 	python/ebsp/_follow/samples.py \
 	python/ebsp/_follow/sizes.py \
 	python/ebsp/_follow/storing.py \
@@ -193,6 +195,12 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_integrations/lightning/strategy.py \
 	python/ebsp/_integrations/lightning/windows.py \
 	python/ebsp/_interface.py \
+	python/ebsp/_journal/__init__.py \
+	python/ebsp/_journal/journal.py \
+	python/ebsp/_journal/pages.py \
+	python/ebsp/_journal/paths.py \
+	python/ebsp/_journal/steps.py \
+	python/ebsp/_journal/variables.py \
 	python/ebsp/_locations.py \
 	python/ebsp/_lockstep/__init__.py \
 	python/ebsp/_lockstep/arrays.py \
@@ -268,6 +276,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_patch/names.py \
 	python/ebsp/_patch/python.py \
 	python/ebsp/_patch/pytorch.py \
+	python/ebsp/_patch/reads.py \
 	python/ebsp/_patch/safetensors.py \
 	python/ebsp/_patch/signatures.py \
 	python/ebsp/_patch/torchdata.py \
@@ -292,10 +301,12 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_skip/blocks.py \
 	python/ebsp/_skip/loop.py \
 	python/ebsp/_skip/losses.py \
+	python/ebsp/_skip/reloading.py \
 	python/ebsp/_skip/replay.py \
 	python/ebsp/_skip/roll_call.py \
 	python/ebsp/_skip/run.py \
 	python/ebsp/_skip/samples.py \
+	python/ebsp/_skip/values.py \
 	python/ebsp/_split/__init__.py \
 	python/ebsp/_split/account.py \
 	python/ebsp/_split/call.py \

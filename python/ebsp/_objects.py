@@ -15,13 +15,12 @@ import traceback
 from argparse import Namespace
 from collections import deque
 from inspect import CO_OPTIMIZED
-from types import (FrameType, FunctionType, MethodType, ModuleType,
-                   SimpleNamespace)
+from types import FunctionType, MethodType, ModuleType, SimpleNamespace
 from typing import Any, Callable, Dict, Iterator, Tuple
 
 from ._digest import digest
 from ._patch import python
-from ._script import get_module, is_of_script
+from ._script import get_module, is_installed, is_of_script
 from ._sketches import spread
 
 Path = Tuple[Any, ...]  # the keys that lead to a value
@@ -94,20 +93,22 @@ def list_members(kind: type) -> list[Any]:
             for x in vars(base).values()]
 
 
-def _list_own_frames() -> list[FrameType]:
-    """The frames of the script that have led to this call."""
-    return [frame for frame, _ in traceback.walk_stack(sys._getframe())
-            if is_of_script(get_module(frame))]
-
-
-def read_frames() -> Parts:
+def read_frames(with_installed: bool = False) -> Parts:
     """The variables of the script's functions that have led to this call, and
-    of their modules, under the name of each."""
+    of their modules, under the name of each. An installed tool has functions
+    like these."""
     found = {"__main__": vars(sys.modules["__main__"])}
-    for frame in _list_own_frames():
-        found[get_module(frame)], code = frame.f_globals, frame.f_code
+    for frame, _ in traceback.walk_stack(sys._getframe()):
+        module, code = get_module(frame), frame.f_code
+        if is_of_script(module):
+            found[module] = frame.f_globals
+        elif not (with_installed and is_installed(frame)):
+            continue
         if code.co_flags & CO_OPTIMIZED:
-            found[f"{code.co_name}()"] = python.read_variables(frame)
+            name = f"{code.co_name}()"
+            while name in found:  # an outer function of the same name
+                name += "'"
+            found[name] = python.read_variables(frame)
     return found
 
 

@@ -114,6 +114,14 @@ def name_line() -> str:
     return name_place(traceback.walk_stack(sys._getframe()))
 
 
+def describe_line(frame: FrameType) -> str:
+    """Stands for the frame's line also in another folder, and after other
+    lines were added."""
+    code, number = frame.f_code, frame.f_lineno or 0
+    text = "".join(linecache.getlines(code.co_filename)[number - 1:number])
+    return f"{code.co_name} {text.strip() or number}"
+
+
 def find_site() -> Site:
     """Stands for the lines of the script that have led to this call."""
     return tuple((id(frame.f_code), line)

@@ -9,6 +9,7 @@ it is, and exchange the results.
     loop.py      what a worker does in each turn
     calls.py     skips the calls of modules
     sizes.py     foresees the shapes of their outputs
+    repeats.py   skips the evaluations that a replay repeats
     samples.py   skips the loads of the loader that trains
     loading.py   whether a worker has the time to load what it skips
     readings.py  parts the drawing of a mini-batch from its loading

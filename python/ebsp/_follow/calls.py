@@ -21,6 +21,7 @@ from .._script import find_site
 from .._state.torch.tensors import as_list
 from .._sync.torch.nodes import list_leaves, sort
 from . import readings
+from .repeats import Repeats
 from .sizes import Shapes, Sizes
 from .template import Template, find_tensors, keep
 
@@ -84,6 +85,7 @@ class Calls:
         self._obstacle = ""  # the class of that model
         self._is_obstructed = self._skips = False  # the turn in hand
         self.types: set[torch.dtype] = set()  # of the outputs that were kept
+        self.repeats = Repeats()
         self.begin_batch()
 
     def begin_batch(self, skips: bool = False, keeps: bool = False,
@@ -161,7 +163,7 @@ class Calls:
         if owner.is_evaluating():
             owner.note_evaluation()
             self.is_inside = True
-            return None
+            return self._repeat(callee, place, inputs)
         if is_model and (is_known or has_gradient and not self._of_passes):
             self._rows = next((len(x) for x in tensors if x.dim()), 0)
             self._has_seen_model = True
@@ -184,7 +186,17 @@ class Calls:
                 self._is_obstructed = True
             self._scope.enter_context(owner.seeded(self._n_calls))
         self._running, self.is_inside = (place, shapes), True
-        return None
+        return (None if is_known or has_gradient
+                else self._repeat(callee, place, inputs))
+
+    def _repeat(self, callee: Any, place: Hashable,
+                inputs: Any) -> tuple[Any] | None:
+        """A module without weights may be a metric, which counts its calls."""
+        if isinstance(callee, Module) and not _has_weights(callee):
+            return None
+        if output := self.repeats.find(callee, place, inputs):
+            self.leave(list(output))
+        return output
 
     def _find_output(self, place: Hashable,
                      shapes: Shapes) -> Callable[[], Any] | None:
@@ -204,6 +216,7 @@ class Calls:
             return
         running, self._running, self.is_inside = self._running, None, False
         self._scope.close()
+        self.repeats.learn(outputs)
         if not (running and outputs):
             return
         place, shapes = running

@@ -76,6 +76,9 @@ class Server(Protocol):
     def deliver(self, drawn: Drawn) -> Any:
         """Returns what the script gets."""
 
+    def load_other(self, drawn: Drawn) -> Any:
+        """As `deliver`, for a mini-batch that no pass will follow."""
+
     def end(self, reading: Reading, is_exhausted: bool) -> None: ...
 
 
@@ -255,8 +258,12 @@ def _forget(reading: Reading) -> None:
 
 
 def _sample(own: Any, iterator: Any) -> Any:
+    def draw_rows() -> Any:
+        with unwatched():
+            return own(iterator)
+
     reading = _readings.get(iterator)
-    return reading.sample(lambda: own(iterator)) if reading else own(iterator)
+    return reading.sample(draw_rows) if reading else own(iterator)
 
 
 def _next(own: Any, iterator: Any) -> Any:
@@ -278,8 +285,10 @@ def _next(own: Any, iterator: Any) -> Any:
 
 def _deliver(drawn: Drawn) -> Any:
     reading = drawn.reading
-    if not (is_of_loop() and torch.is_grad_enabled()):
+    if not is_of_loop():
         return drawn.load()
+    if not torch.is_grad_enabled():
+        return _server.load_other(drawn) if _server else drawn.load()
     reading.n_taken += 1
     reading.size = len(drawn.rows or ())
     _new[reading] = None

@@ -11,6 +11,8 @@ from __future__ import annotations
 import abc
 from typing import Any
 
+import torch
+
 from .loading import Loading
 from .loop import Loop, Role
 from .readings import Drawn, Reading
@@ -44,17 +46,28 @@ class Samples(abc.ABC):
             self._go_on_with(reading)
 
     def foresee(self, drawn: Drawn) -> list[Any] | None:
-        is_skipped = (self.defers(drawn) and self._may_use_cached(drawn)
-                      and self._expects_skip(drawn))
+        if self._is_evaluated(drawn):
+            is_skipped = self._turns.calls.repeats.skips(drawn)
+        else:
+            is_skipped = (self.defers(drawn) and self._may_use_cached(drawn)
+                          and self._expects_skip(drawn))
         return None if is_skipped else drawn.rows
 
     def deliver(self, drawn: Drawn) -> Any:
         if drawn.reading is not self._training:
-            return drawn.load()
+            return self.load_other(drawn)
         self._enter(drawn)
         self._has_cached = (self._turns.role is Role.SKIPS
                             and self._may_use_cached(drawn))
         return self._give(drawn)
+
+    def load_other(self, drawn: Drawn) -> Any:
+        return (self._turns.calls.repeats.load(drawn)
+                if self._is_evaluated(drawn) else drawn.load())
+
+    def _is_evaluated(self, drawn: Drawn) -> bool:
+        return drawn.reading is not self._training and (
+            not torch.is_grad_enabled() or self._turns.is_evaluating())
 
     def note_backward(self) -> None:
         self._template, self._newest = self._newest or self._template, None

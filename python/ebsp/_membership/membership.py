@@ -72,6 +72,8 @@ class Membership:
         self.is_resumed = False  # its last state came from a checkpoint
         self._replays = self._is_in_replay = False
         self._save_rest: Callable[[], dict[str, Any]] = dict
+        # Tells whether a replay has left the script with false variables.
+        self.is_misled: Callable[[], bool] | None = None
 
     @property
     def is_live(self) -> bool:
@@ -81,11 +83,13 @@ class Membership:
         self._unsaved.expect_trainer()
         self.last_lines.expect_trainer()
 
-    def expect_replay(self, save_rest: Callable[[], dict[str, Any]]) -> None:
+    def expect_replay(self, save_rest: Callable[[], dict[str, Any]],
+                      is_misled: Callable[[], bool]) -> None:
         """The script repeats the steps that are done, which rebuilds its
         variables. Until then it gets only the values of a state, because its
         schedulers would run past their end. `save_rest` adds to a state."""
         self._replays, self._save_rest = True, save_rest
+        self.is_misled = is_misled
         self.draws.stay_together()
         self._drift.spare_script()
 

@@ -79,14 +79,15 @@ class Files:
         that, so the first such file keeps the lead here."""
         self._has_evaluated = True
 
-    def keep_earlier(self, is_founder: bool) -> None:
-        """The script names nothing in keep=. So the models that others have
-        saved before it has entered, or has become the lead, are copied before
-        it replaces them."""
+    def keep_earlier(self, is_founder: bool,
+                     is_misled: Callable[[], bool] | None) -> None:
+        """The script names nothing in keep=. So what others have saved before
+        it has entered, or has become the lead, may need a copy."""
         self._earlier = EarlierModels(
             not is_founder, self._group.warn,
             "compare the two when the run has ended" if _advice.is_unchanged()
-            else "hold the best score in a dict, and join with `keep=[best]`")
+            else "hold the best score in a dict, and join with `keep=[best]`",
+            is_misled)
         self._earlier.watch_saves()
         self._group.call_on_taking_lead(self._earlier.extend)
 

@@ -39,7 +39,8 @@ class Protection(Listener):
     def on_join(self) -> None:
         self.files.watch()
         if not self._run.keeps_objects:
-            self.files.keep_earlier(self._membership.is_founder)
+            self.files.keep_earlier(self._membership.is_founder,
+                                    self._membership.is_misled)
         self.following.watch()
 
     def on_epoch(self, what: Epoch) -> None:

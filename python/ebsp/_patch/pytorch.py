@@ -341,7 +341,7 @@ def get_reduction(node: Any) -> str | None:
 
 # ---- optimizers ----
 
-def _is_of_pytorch(opt: Any) -> bool:
+def is_of_pytorch(opt: Any) -> bool:
     return type(opt).__module__.startswith("torch.optim")
 
 
@@ -415,8 +415,7 @@ def enclose_updates(opt: Any, begin: Callable[[], None],
                     pause: Callable[[], None],
                     end: Callable[[], None]) -> None:
     """Calls `begin` and `end` around each step. If that has a closure, `pause`
-    comes before each call of it, and `begin` only after it. PyTorch's own
-    optimizers are left alone, because they draw no random numbers."""
+    comes before each call of it, and `begin` only after it."""
     def step(own: _Function, *args: Any, **options: Any) -> Any:
         args, options = _call_before_update(begin, args, options, pause)
         try:
@@ -424,9 +423,8 @@ def enclose_updates(opt: Any, begin: Callable[[], None],
         finally:
             end()
 
-    if not _is_of_pytorch(opt):
-        begin, pause, end = map(uncompiled, (begin, pause, end))
-        wrap_step(opt, step)
+    begin, pause, end = map(uncompiled, (begin, pause, end))
+    wrap_step(opt, step)
 
 
 def watch_steps(opt: Any, before_update: Callable[[], None],
@@ -435,7 +433,7 @@ def watch_steps(opt: Any, before_update: Callable[[], None],
     """PyTorch's hooks serve for its own optimizers. Others may lack them, or
     run them twice because their step calls that of their parent."""
     before_update, after_step = map(uncompiled, (before_update, after_step))
-    if not wrap_closure and _is_of_pytorch(opt):
+    if not wrap_closure and is_of_pytorch(opt):
         _hook_steps(opt, before_update, after_step)
         return
 

@@ -12,5 +12,7 @@ _follow/ describes. Otherwise _split/ divides the calls of a pass.
     losses.py      compares the losses for that
     roll_call.py   lets the members go on without one that is late
     replay.py      brings a new, late or resumed worker to the step of the run
-    averages.py    finds the moving averages of the model
+    reloading.py   gives the processes of a resumed loader their random numbers
+    values.py      keeps the variables of the lead's script true
+    averages.py    loads the moving averages of an older checkpoint
 """

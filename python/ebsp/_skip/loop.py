@@ -378,7 +378,6 @@ class Loop(loop.Loop):
         """The members that wait for this one would evaluate only after it."""
         if not self.n_passes:
             return
-        self.replay.note_evaluation()
         self.go_away()
         self._n_evaluated += 1
         if (self._blocks and self._membership.is_live and self._evaluates_long

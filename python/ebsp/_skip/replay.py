@@ -1,18 +1,19 @@
 # SPDX-License-Identifier: Apache-2.0
 """Brings a new, rested or resumed worker to the step of the run.
 
-Its script *replays* the steps that are done: all passes are skipped, and the
-optimizers get no gradient. That rebuilds its counts, its schedules and the
-place of its loader. It then takes the state, like any newcomer. The members go
-on meanwhile, and wait only for the last few steps.
+Its script *replays* the steps that are done: all passes and updates are
+skipped. That rebuilds its counts, its schedules and the place of its loader,
+and with values.py its other variables. It then takes the state, like any
+newcomer. The members go on meanwhile, and wait only for the last few steps.
 """
 from __future__ import annotations
 
 import base64
 import contextlib
+import math
 import sys
 from time import monotonic
-from typing import Any
+from typing import Any, Callable
 
 from torch import Tensor
 from torch.optim import Optimizer
@@ -23,48 +24,42 @@ from .._error import exit_now
 from .._follow.template import give_zeros
 from .._lockstep.torch.run import TorchRun
 from .._membership.metadata import read_place
-from .._membership.states import NoState
 from .._process import tells_workers_apart, workers
 from .._state.torch.replica import Replica
 from .._state.torch.table import list_parameters
-from .averages import Averages
 
 NO_OPTIMIZER = "the program has no optimizer of PyTorch"
 
-_BEGINS = ("ebsp: the script repeats the finished steps without computing "
-           "them, so the numbers that it prints now are not valid")
-_ENDS = ("ebsp: the training goes on; the script's totals for this epoch "
-         "still include the repeated steps")
+_BEGINS = "ebsp: the script repeats the finished steps without computing them"
+_ENDS = "ebsp: the training goes on"
 _SHORT_SECONDS = 1.0  # the members may wait for so much replay
+# And for so much, if a worker needs more than this part of its last time for
+# the steps that they have made meanwhile.
+_LONG_SECONDS, _CLOSER = 60.0, 0.8
 
 
 class Replay:
     def __init__(self, run: TorchRun, replica: Replica) -> None:
         self._run, self._replica = run, replica
         self._group, self._membership = run.group, run.membership
-        self._has_lead_part = self._has_missed_lead_part = False
-        self._averages = Averages(run.tensors)
         self._last_step = 0  # of the state
         self.steps = 0  # of all optimizers of this script
-        self._has_evaluated = self._has_repeated_evaluation = False
         # The lead's generators before its loader drew the present order, under
         # the number of the mini-batch that came next.
         self.order: dict[int, Any] = {}
         self.goal = 0  # a mini-batch that the run has come to
         self._heard_at: float | None = None  # of that goal
-        self._is_on = self._has_missed_steps = False
-        self._scope = contextlib.ExitStack()
+        self.on_goal: Callable[[], None] = lambda: None
+        self._lap = math.inf  # seconds from the goal before to that one
+        self._has_caught_up = False  # ever
+        self.is_on = False
+        self.scope = contextlib.ExitStack()  # ends with the replay
         self._zeros: dict[Tensor, Tensor] = {}  # by parameter
-        run.group.call_on_taking_lead(self._judge_lead)
 
     # ---- the lead ----
 
     def note_order(self, order: dict[int, Any]) -> None:
         self.order = order
-
-    def note_evaluation(self) -> None:
-        self._has_evaluated = True
-        self._has_repeated_evaluation |= self._is_on
 
     def write_place(self, batch: int) -> Any:
         """For the lead's note."""
@@ -73,32 +68,6 @@ class Replay:
 
     def save(self, batch: int) -> dict[str, Any]:
         return {"batch": batch, "steps": self.steps, "order": self.order}
-
-    def note_lead_part(self, is_run: bool) -> None:
-        """A script may update its moving average there."""
-        if self._membership.is_live:
-            self._has_lead_part = True
-            self._has_missed_lead_part |= not is_run
-
-    def save_rest(self) -> dict[str, Any]:
-        """The entries of a state that no replay can rebuild."""
-        group = self._group
-        if not self._replica.optimizers:
-            raise NoState(NO_OPTIMIZER)
-        averages = self._averages.save() if self.steps else {}
-        if averages and self._has_lead_part:
-            group.keep_lead()
-        if averages and self._has_missed_lead_part:
-            group.judge(_abi.REPORT_UNCHECKED, "a moving average may lack the "
-                        "updates of the lost lead worker", can_check=False)
-        # Such a state is for an interruption, unless a worker comes back.
-        if self._has_evaluated and group.wants_state and (
-                group.size >= workers()):
-            group.warn("a lead that starts again, as with --resume, forgets "
-                       "the script's best score, and what an early stop or "
-                       "a learning rate takes from it: if these matter, "
-                       f"{OWN_RESUME}")
-        return {"averages": averages}
 
     # ---- a worker that is not live ----
 
@@ -110,15 +79,21 @@ class Replay:
         self._last_step = place.get("steps", sum(state["replica"]["steps"]))
         self.goal = 0 if state["final"] else place.get("batch", 0)
         self.order = place.get("order", {})
+        self.on_goal()
 
     def find_order(self, batch: int, is_evaluation: bool) -> Any:
         """The lead's generators for the iteration that begins after this
         mini-batch. A worker that was left behind has to ask for them."""
-        group = self._group
-        while not (self._is_on or is_evaluation or group.is_member
-                   or group.is_over or batch < self.goal):
-            self._ask()
+        if not (self.is_on or is_evaluation):
+            self.await_goal(batch)
         return self.order.get(batch)
+
+    def await_goal(self, batch: int) -> None:
+        """Returns when the run is past this mini-batch, or has let this worker
+        enter."""
+        group = self._group
+        while not (group.is_member or group.is_over or batch < self.goal):
+            self._ask()
 
     def has_arrived(self, batch: int) -> bool:
         """The script comes to this mini-batch. If the result is true, this
@@ -127,18 +102,16 @@ class Replay:
         if not (self._replica.optimizers or group.is_member or group.is_over):
             group.withdraw(f"{NO_OPTIMIZER}, so no worker can enter later",
                            _abi.CHOICE_FORCED)
-        while not (group.is_member or group.is_over or batch < self.goal):
-            self._ask()
+        self.await_goal(batch)
         state = self._membership.state
         is_there = group.is_active and (not state or (
             batch >= self.goal and self.steps >= self._last_step))
         if is_there and state and self.steps > self._last_step:
             self._refuse_overshoot(batch)
         self._switch(not (is_there or self.is_stopped()))
-        if self._is_on:
+        if self.is_on:
             self._show(batch, self.goal)
-        elif is_there and group.leads:
-            self._judge_lead()
+        self._has_caught_up |= is_there
         return is_there
 
     def is_stopped(self) -> bool:
@@ -149,16 +122,20 @@ class Replay:
             state and state["final"] and tells_workers_apart()))
 
     def _ask(self) -> None:
-        """Learns where the members are, or enters if it is close behind."""
-        is_close = bool(self._heard_at and monotonic() - self._heard_at
-                        < _SHORT_SECONDS)
-        self._heard_at = None
+        """Learns where the members are, or enters if it is close behind. Once
+        it lets them wait if it does not come closer."""
+        lap = monotonic() - self._heard_at if self._heard_at else math.inf
+        is_stuck = not self._has_caught_up and (
+            _CLOSER * self._lap < lap < _LONG_SECONDS)
+        self._heard_at, self._lap = None, lap
         self._membership.note_astray()
-        note = self._membership.enter(_abi.COLLECT_IF_SOON if is_close
-                                      else _abi.COLLECT_PREPARES)
+        note = self._membership.enter(
+            0 if is_stuck else _abi.COLLECT_IF_SOON if lap < _SHORT_SECONDS
+            else _abi.COLLECT_PREPARES)
         if place := note and read_place(note):
             self.goal, self._heard_at = place[0], monotonic()
             self.order = _tree.unpack(memoryview(base64.b64decode(place[1])))
+            self.on_goal()
 
     def _refuse_overshoot(self, batch: int) -> None:
         if batch > self.goal:  # the run has gone back to a checkpoint
@@ -172,18 +149,17 @@ class Replay:
         self._group.withdraw(text, _abi.CHOICE_FORCED)
 
     def _switch(self, is_on: bool) -> None:
-        if is_on == self._is_on:
+        if is_on == self.is_on:
             return
-        self._is_on = is_on
+        self.is_on = is_on
         if not is_on:
-            self._scope.close()
+            self.scope.close()
             self._zeros.clear()
         elif (self._replica.is_trained and not self._group.is_over
               and not self._run.epochs.run.began_trained):
             self._refuse("it has loaded a checkpoint of its own")
         else:
-            self._has_missed_steps = True
-            self._show = self._scope.enter_context(_progress.show(
+            self._show = self.scope.enter_context(_progress.show(
                 self._group.client, "it replays the steps that are done"))
         if self._group.leads and self._group.is_active:
             print(_BEGINS if is_on else _ENDS, file=sys.stderr)
@@ -191,27 +167,16 @@ class Replay:
         for listener in self._run.listeners:
             listener.on_replay(is_on)
 
-    def _judge_lead(self) -> None:
-        if self._has_repeated_evaluation:
-            self._group.judge(
-                _abi.REPORT_UNCHECKED, "the lead's script has repeated its "
-                "evaluations with another model", can_check=False)
-        elif self._has_missed_steps:
-            self._group.judge(
-                _abi.REPORT_SAME, "what the script has noted in replayed "
-                "steps (losses, or a moving average without a state_dict)")
-
-    def end_loop(self) -> None:
-        """The last lines of a finished training may follow."""
+    def end_loop(self) -> dict[str, Any] | None:
+        """The last lines of a finished training may follow. Then this returns
+        its state."""
         state = self._membership.state
-        if state and state["final"] and self.steps >= self._last_step:
-            self._switch(False)
-            self._run.epochs.jump()
-            self._membership.restore()
-            self.load_averages(state)
-
-    def load_averages(self, state: dict[str, Any]) -> None:
-        self._averages.load(state.get("averages", {}))
+        if not (state and state["final"] and self.steps >= self._last_step):
+            return None
+        self._switch(False)
+        self._run.epochs.jump()
+        self._membership.restore()
+        return state
 
     def check_end(self) -> None:
         """The script has come to its end."""
@@ -225,7 +190,7 @@ class Replay:
 
     def give_zeros(self) -> None:
         give_zeros(self._run.tensors.trained,
-                   self._zeros if self._is_on else {})
+                   self._zeros if self.is_on else {})
 
     def empty_step(self, opt: Optimizer) -> None:
         self._replica.scalers.hide_gradients(list_parameters(opt))

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import contextlib
 from functools import partial
-from typing import Any, ContextManager
+from typing import Any, ContextManager, NoReturn
 
 from torch.optim import Optimizer
 
@@ -15,15 +15,18 @@ from .._error import Lost
 from .._follow import readings
 from .._group.events import Listener
 from .._group.passes import Pass
+from .._journal import steps
+from .._journal.journal import Journal
 from .._lockstep.torch import run as _run
 from .._lockstep.torch.run import TorchRun
-from .._membership.states import warn_of_no_checkpoint
+from .._membership.states import NoState, warn_of_no_checkpoint
 from .._patch import loops, names, pytorch
 from .._state.torch.tensors import Tensors
 from .._sync.steps import Batches
 from .loop import Loop
 from .replay import NO_OPTIMIZER
 from .samples import Samples
+from .values import Values
 
 _MOST_LATE_EPOCHS = 10_000
 
@@ -54,14 +57,17 @@ class Joined(Listener):
             for listener in self._run.listeners:
                 listener.on_step()
         if not self._run.samples.has_loader:
-            self._run.skipping.replay.end_loop()
+            self._run.end_loop()
 
     def on_save(self, state: dict[str, Any]) -> None:
         state["skipping"] = self._run.describe_place()
 
     def on_lead_part(self, is_run: bool) -> None:
         self._run.skipping.has_lead_part = True
-        self._run.skipping.replay.note_lead_part(is_run)
+        self._run.values.note_lead_part(is_run)
+
+    def on_replay(self, is_on: bool) -> None:
+        self._run.values.note_replay(is_on)
 
     def on_admission(self) -> None:
         self._run.skipping.agreement.admit(self._run.skipping.batch)
@@ -76,6 +82,8 @@ class SkippingRun(TorchRun):
                  ends_loader: bool) -> None:
         """With `ends_loader` a stop leaves the script its last lines."""
         self._joined_loop = Joined(self)
+        journal = Journal(client)
+        self._steps = steps.Steps(journal)
         super().__init__(client, tensors, optimizers, None, *rest)
         self.loader = loader
         self._step_start: dict[str, Any] = {}  # see describe_place
@@ -86,8 +94,11 @@ class SkippingRun(TorchRun):
                                    lambda x: self.samples.note_forward(x),
                                    lambda: self.samples.has_loader,
                                    self._lose_samples)
-        self.samples: Samples = Samples(self, self.skipping, self._advance)
-        self.membership.expect_replay(self.skipping.replay.save_rest)
+        self.samples: Samples = Samples(self, self.skipping, self._advance,
+                                        self.end_loop)
+        self.values: Values = Values(self, self._replica, self.skipping,
+                                     journal, self._steps)
+        self.membership.expect_replay(self._save_rest, self.values.are_false)
         self.stepping.reduce_on_use()
         self.passes.ahead.set_lag(0, is_fixed=True)
         self.group.allow_handover()
@@ -102,6 +113,7 @@ class SkippingRun(TorchRun):
         pytorch.watch_clipping(self.skipping.complete)
         pytorch.watch_new_optimizers(self._note_optimizer)
         readings.serve(self.samples)
+        self.values.watch()
         if not self._replica.optimizers:
             self.group.keep_lead()
             if self.group.leads:
@@ -121,6 +133,8 @@ class SkippingRun(TorchRun):
     def _note_optimizer(self, opt: Optimizer) -> None:
         if opt not in self._replica.optimizers:
             self.samples.forget()
+        else:
+            self.values.note_optimizer(opt)
 
     # ---- entering and leaving ----
 
@@ -129,8 +143,15 @@ class SkippingRun(TorchRun):
         return {**loop.replay.save(loop.batch), **loop.save(),
                 "samples": self.samples.last_digest}
 
+    def _save_rest(self) -> dict[str, Any]:
+        """The entries of a state that no replay can rebuild."""
+        if not self._replica.optimizers:
+            raise NoState(NO_OPTIMIZER)
+        return self.values.save()
+
     def _advance(self, may_give_state: bool, is_in_loader: bool) -> None:
         loop = self.skipping
+        self.values.end_batch()
         loop.advance(may_give_state)
         if not self.membership.is_live and loop.replay.has_arrived(loop.batch):
             self._go_live()
@@ -138,6 +159,13 @@ class SkippingRun(TorchRun):
             self._stop(is_in_loader)
         if self.passes.is_between_steps():
             self._step_start = self.describe_place()
+            if self.membership.is_live and self.values.has_misled_lead():
+                self._start_again()
+        self.values.begin_batch()
+
+    def end_loop(self) -> None:
+        if state := self.skipping.replay.end_loop():
+            self.values.load(state)
 
     def _go_live(self) -> None:
         state = self.membership.state
@@ -151,7 +179,7 @@ class SkippingRun(TorchRun):
         if not state:
             return
         self.skipping.load(saved := state.get("skipping", {}))
-        self.skipping.replay.load_averages(state)
+        self.values.load(state)
         if not (saved and (state["final"]
                            or saved["samples"] == self.samples.last_digest)):
             self._doubt_order()
@@ -185,12 +213,16 @@ class SkippingRun(TorchRun):
                 and not _process.has_left_training()):
             if self._replica.has_statistics():
                 self.group.note_other_statistics()
-            self.membership.give_step_back({"skipping": self._step_start})
-            self.group.start_again()
+            self._start_again()
         self.group.cutter.count_dropped(n)
         self.group.count_affected()
 
+    def _start_again(self) -> NoReturn:
+        self.membership.give_step_back({"skipping": self._step_start})
+        self.group.start_again()
+
     def _close(self) -> None:
+        self.values.end_batch()
         self.skipping.close_window()
         self.skipping.replay.check_end()
         self.skipping.split.account.report(self.skipping.n_live)
@@ -211,9 +243,22 @@ class SkippingRun(TorchRun):
 
     # ---- what the other parts of a run ask ----
 
+    def evaluates(self) -> bool:
+        """A lead repeats its own parts, too, if it has their numbers."""
+        if (self.group.leads and self.skipping.replay.is_on
+                and "variables" in (self.membership.state or ())):
+            self.values.note_lead_part(is_run=True)
+            return True
+        return super().evaluates()
+
     def no_sync(self) -> ContextManager[None]:
         """The loop decides itself when it all-reduces."""
         return contextlib.nullcontext()
+
+    def _take_optimizer(self, opt: Optimizer) -> None:
+        self._steps.watch(opt)
+        if steps.is_opaque(opt):
+            self._steps.leave_out(opt, lambda: self.values.is_replaying())
 
     def _begin_step(self, opt: Optimizer) -> None:
         self.skipping.begin_step(opt)

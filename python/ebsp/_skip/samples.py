@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import weakref
 from collections import deque
-from typing import Any, Protocol
+from typing import Any, Callable, Protocol
 
 import torch
 
@@ -23,6 +23,7 @@ from .._lockstep.torch.run import TorchRun
 from .._split.channel import Stage
 from .._state.torch.table import fingerprint
 from .loop import Loop
+from .reloading import Reloading
 
 
 def _digest(drawn: Drawn) -> int:
@@ -41,10 +42,10 @@ class Advance(Protocol):
 
 class Samples(samples.Samples):
     def __init__(self, run: TorchRun, loop: Loop,
-                 advance: Advance) -> None:
+                 advance: Advance, end_loop: Callable[[], None]) -> None:
         super().__init__(loop)
         self._run, self._group, self._loop = run, run.group, loop
-        self._advance = advance
+        self._advance, self._end_loop = advance, end_loop
         self._other: Reading | None = None  # that has fed the last pass
         self._lag = 0  # the mini-batches that the loop takes ahead
         self._pending: deque[int] = deque()  # their sizes
@@ -56,6 +57,7 @@ class Samples(samples.Samples):
         self._is_begun = False  # a mini-batch that has had no pass yet
         self.is_exhausted = False  # the loader, since the last mini-batch
         self.last_digest = 0
+        self.reloading = Reloading()
 
     # ---- the loader that trains ----
 
@@ -79,6 +81,7 @@ class Samples(samples.Samples):
         return not is_evaluation
 
     def _go_on_with(self, reading: Reading) -> None:
+        self.reloading.begin_epoch(reading)
         self._choose(reading, self._lag, self._loop.batch + 1)
 
     def forget(self) -> None:
@@ -131,7 +134,7 @@ class Samples(samples.Samples):
         if self._run.epochs.is_inside:
             self._run.epochs.go_outside()
             self._run.stopwatch.go_away()
-            self._loop.replay.end_loop()
+            self._end_loop()
             self._tell(Epoch.ENDS)
 
     def _tell(self, what: Epoch) -> None:
@@ -179,7 +182,13 @@ class Samples(samples.Samples):
             drawn.number + self._offset - self._loop.batch)
 
     def _expects_skip(self, drawn: Drawn) -> bool:
-        return not self._loop.expects_own(drawn.number + self._offset)
+        batch, replay = drawn.number + self._offset, self._loop.replay
+        if replay.is_on and self._group.leads and self.reloading.is_due(
+                drawn.reading, self._offset, batch, replay.goal):
+            return False
+        is_skipped = not self._loop.expects_own(batch)
+        self.reloading.has_skipped |= is_skipped
+        return is_skipped
 
     def _wants_cached(self, drawn: Drawn) -> bool:
         """The lead uses none before another member has shown them harmless.

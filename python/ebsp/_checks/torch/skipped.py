@@ -32,7 +32,7 @@ class SkippingVerdict(Listener):
         if loop.has_shared_window and not self._has_shared_window:
             self._has_shared_window = True
             name_norms(group, model, composes=True)
-        if getattr(self._run.loader, "num_workers", 0) and (
-                loop.has_shared_window
-                or group.leads and loop.n_live <= loop.batch):
+        if (group.leads and self._run.samples.reloading.has_skipped
+                or loop.has_shared_window
+                and getattr(self._run.loader, "num_workers", 0)):
             group.judge(_abi.REPORT_SAME, OF_LOADER)

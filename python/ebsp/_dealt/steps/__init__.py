@@ -14,5 +14,6 @@ optimizer, and pushes how far that has moved the parameters.
     samples.py     the loader that trains, and the ends of its epochs
     table.py       which tensors travel
     rates.py       gives all workers the learning rates of the lead
+    values.py      gives a script that repeats steps the lead's variables
     results.py     leaves the files to the lead
 """

@@ -16,10 +16,8 @@ from torch import Tensor
 from torch.optim import Optimizer
 
 from ... import _nested
-from ..._advice import OWN_RESUME
 from ..._data.torch.generators import TorchGenerators
 from ..._digest import derive_seed
-from ..._error import warn
 from ..._follow import loop
 from ..._follow.loop import FIRST_SKIPPED, Backward, Role
 from ..._follow.template import give_zeros
@@ -30,17 +28,20 @@ from .pace import Pace
 from .rates import Rates
 from .samples import Samples
 from .table import StepTable
+from .values import Values
 
 
 class Loop(loop.Loop):
     """See optimizers.Owner."""
 
     def __init__(self, exchange: Exchange, table: StepTable,
-                 replica: ReplicaWithCopies, rates: Rates,
+                 replica: ReplicaWithCopies, rates: Rates, values: Values,
                  on_growth: Callable[[], None]) -> None:
         super().__init__(table.is_training)
         self._exchange, self._table, self._replica = exchange, table, replica
         self._rates, self._on_growth = rates, on_growth
+        self._values = values
+        values.watch(self.calls)
         self.samples = Samples(self, exchange)
         self._generators = TorchGenerators(devices=table.devices)
         self._seed = torch.initial_seed()
@@ -60,6 +61,7 @@ class Loop(loop.Loop):
         role = (Role.COMPUTES if is_own
                 else Role.LEARNS if learns else Role.SKIPS)
         self._begin_turn(position, role, self._own_outputs, learns, True)
+        self._values.begin_step()
         self._forget_scales()
         self.n_passes = self._n_rows = 0
         self._losses: list[Tensor] = []
@@ -70,6 +72,7 @@ class Loop(loop.Loop):
 
     def _end_step(self) -> None:
         exchange, samples = self._exchange, self.samples
+        self._values.end_step()
         self._pace.end_step(self.role, self.calls.explain_delay)
         if exchange.is_own:
             self._own_outputs = [x.tolist() for x in self.calls.losses]
@@ -121,11 +124,7 @@ class Loop(loop.Loop):
         self._has_computed = True
 
     def note_evaluation(self) -> None:
-        exchange = self._exchange
-        if exchange.leads and exchange.is_repeating and exchange.position:
-            warn("the script repeats its evaluations with one model, which "
-                 "misleads its best score and its count for an early stop: "
-                 f"if these matter, {OWN_RESUME}")
+        self._values.note_evaluation()
 
     def _make_pass(self, backward: Backward) -> None:
         self._begin_pass()

@@ -3,7 +3,7 @@
 push where it has them. See _output/results/."""
 from __future__ import annotations
 
-from typing import Any
+from typing import Any, Callable
 
 from ... import _abi, _guards, _process
 from ..._error import warn
@@ -11,6 +11,7 @@ from ..._output.earlier import EarlierModels
 from ..._output.results.drafting import Drafting
 from ..._output.results.start import view
 from ..._output.results.view import Rule
+from ..._patch import names
 from .exchange import Exchange
 
 _MOST_NAMES = 20  # the shortest ones, which are those of the folders
@@ -43,9 +44,11 @@ class Unprotected:
 
 
 class Results(Unprotected, Drafting, Rule):
-    def __init__(self, exchange: Exchange) -> None:
+    def __init__(self, exchange: Exchange,
+                 is_misled: Callable[[], bool]) -> None:
         Unprotected.__init__(self, exchange)
         Drafting.__init__(self)
+        self._is_misled = is_misled
         self._has_followed = False  # an order
         self._earlier: EarlierModels | None = None
 
@@ -53,11 +56,6 @@ class Results(Unprotected, Drafting, Rule):
         view.drafts.reveal()
         view.follow(self)
         self._begin_drafting()
-
-    def note_change(self, path: str, mode: str) -> None:
-        super().note_change(path, mode)
-        if self._earlier and "w" in mode and not self.is_draft():
-            self._earlier.note_replacement(path)
 
     def follow_order(self, home: dict[str, Any] | None) -> None:
         if home and not self._home:
@@ -79,10 +77,13 @@ class Results(Unprotected, Drafting, Rule):
             self._publish(view.drafts.list_paths())  # it repeats nothing
         if n_done and (_process.is_resumed() or _process.is_replacement()):
             self._earlier = EarlierModels(
-                True, warn, "compare the two when the run has ended")
+                True, warn, "compare the two when the run has ended",
+                self._is_misled)
+            with names.for_training():
+                self._earlier.watch_events()
         self._home = self._home or self._own
-        names = list(self._home["names"].items())[:_MOST_NAMES]
-        exchange.tell_notice("home", {**self._home, "names": dict(names)})
+        first = list(self._home["names"].items())[:_MOST_NAMES]
+        exchange.tell_notice("home", {**self._home, "names": dict(first)})
 
     def _count_steps(self) -> int:
         return self._exchange.position
@@ -91,5 +92,7 @@ class Results(Unprotected, Drafting, Rule):
         self._exchange.client.report(_abi.REPORT_WARNING, text)
 
 
-def make_results(exchange: Exchange) -> Unprotected:
-    return (Results if _guards.is_on("_output") else Unprotected)(exchange)
+def make_results(exchange: Exchange,
+                 is_misled: Callable[[], bool]) -> Unprotected:
+    return (Results(exchange, is_misled) if _guards.is_on("_output")
+            else Unprotected(exchange))

@@ -22,16 +22,20 @@ from .loop import Loop
 from .rates import Rates
 from .results import make_results
 from .table import StepTable
+from .values import Values
 
 
 class StepsRun:
     """Has the methods of _interface.Run that an unchanged script reaches."""
 
-    def __init__(self, client: Client, table: StepTable, rates: Rates) -> None:
-        self.tensors, self._client, self._rates = table, client, rates
+    def __init__(self, client: Client, table: StepTable,
+                 optimizers: list[Any]) -> None:
+        self.tensors, self._client = table, client
+        self._rates = Rates(optimizers)
         self._replica = ReplicaWithCopies(client, table)
         self._exchange = Exchange(client, self._replica, self._follow_order)
-        self._results = make_results(self._exchange)
+        self._values = Values(self._exchange, table, optimizers)
+        self._results = make_results(self._exchange, self._values.are_false)
         self._is_alone = False
 
     def begin(self) -> None:
@@ -39,7 +43,7 @@ class StepsRun:
             self._exchange.enter_if_due()
         self._results.begin()
         self._loop = loop = Loop(self._exchange, self.tensors, self._replica,
-                                 self._rates, self.go_alone)
+                                 self._rates, self._values, self.go_alone)
         whereabouts.watch(self._client, lambda: self._is_alone
                           or loop.is_evaluating())
         loop.calls.watch(loop.backward)
@@ -61,6 +65,7 @@ class StepsRun:
         self._results.follow_order(notice.get("home"))
         if self._exchange.is_over and not self._is_alone:
             self._is_alone = True
+            self._values.stop()
             raise SystemExit(0)
 
     def go_alone(self) -> None:
@@ -79,6 +84,7 @@ class StepsRun:
         if error is None and not self._client.is_waiting:
             self._is_alone = True
             with contextlib.suppress(Lost):
+                self._values.end_step()
                 self._warn_of_missing()
                 self._exchange.leave()
                 self._refuse_early_end()
@@ -123,7 +129,7 @@ def start(models: list[Any], optimizers: list[Any]) -> None:
         flags=_abi.START_WHOLE_STEPS)
     cards.report(client, table.devices)
     needs.tell(client, table, inner)
-    run: Any = StepsRun(client, table, Rates(inner))
+    run: Any = StepsRun(client, table, inner)
     _process.enter(run)
     with names.for_training():
         accelerate.adapt(run, optimizers, None)

@@ -91,7 +91,8 @@ class TorchRun(LockstepRun):
         norm.watch()
         Optimizers(self.group, self.passes, self.stepping, replica, tensors,
                    gradients, lambda: self.gathers.abstain(norm.answer),
-                   others.explain_pass).watch(self._begin_step)
+                   others.explain_pass).watch(self._take_optimizer,
+                                              self._begin_step)
         collectives.replace_in_lightning(self.gathers, self)
         # A decorator would import the compiler together with this package.
         self._gather = pytorch.uncompiled(self._gather_any)
@@ -150,6 +151,9 @@ class TorchRun(LockstepRun):
         coming = self.stepping.begin_pass()
         self.divisors.begin_pass(coming.scale, losses)
         return coming
+
+    def _take_optimizer(self, opt: Optimizer) -> None:
+        """The run is about to wrap its steps."""
 
     def _begin_step(self, opt: Optimizer) -> None:
         """The optimizer is about to use its gradients."""

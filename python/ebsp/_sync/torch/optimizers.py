@@ -35,8 +35,10 @@ class Optimizers:
         self._edits_gradients = self._has_abstained_late = False
         self._n_steps = 0  # also those of a worker that is not live
 
-    def watch(self, begin_step: Callable[[Optimizer], None]) -> None:
-        self._begin_step = begin_step
+    def watch(self, take: Callable[[Optimizer], None],
+              begin_step: Callable[[Optimizer], None]) -> None:
+        """`take` gets each optimizer before any wrapper here."""
+        self._take, self._begin_step = take, begin_step
         for index, opt in enumerate(self._replica.optimizers):
             self._watch_steps(opt, index)
         pytorch.wrap_scaled_steps(self._step_scaled)
@@ -92,9 +94,12 @@ class Optimizers:
             seen = n_reduced
             self._count_step(opt, index)
 
-        # This wrapper is the inner one, so no state is saved within it.
-        updates = Updates(self._group, self._steps, self._replica, index)
-        pytorch.enclose_updates(opt, updates.begin, updates.pause, updates.end)
+        self._take(opt)
+        if not pytorch.is_of_pytorch(opt):  # those draw no random numbers
+            # This wrapper is the inner one, so no state is saved within it.
+            updates = Updates(self._group, self._steps, self._replica, index)
+            pytorch.enclose_updates(opt, updates.begin, updates.pause,
+                                    updates.end)
         pytorch.watch_steps(
             opt, before_update, after_step,
             self._agree_on_loss if isinstance(opt, LBFGS) else None)

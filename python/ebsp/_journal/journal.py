@@ -1,0 +1,195 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Notes what the script reads of tensors, and gives a replay the same answers.
+
+A read is found by its turn, its line, and its number among the reads of that
+line in that turn. So one that is missing spoils no other.
+"""
+from __future__ import annotations
+
+import itertools
+import json
+from collections import Counter
+from functools import partial
+from types import CodeType, FrameType
+from typing import Any, Callable, NamedTuple, Protocol
+
+from .. import _abi
+from .._client.client import Client
+from .._digest import digest
+from .._patch import reads
+from .._script import describe_line, get_module, is_library
+from .pages import Reader, Writer
+
+_TURNS = 1 << 40  # the numbers of pages that each training has
+# Large reads leave the last quarter of the journal to the small ones.
+_SMALL_BYTES, _LARGE_LIMIT = 256, _abi.JOURNAL_LIMIT * 3 // 4
+_ENTRY_BYTES = 20
+# These parts of PyTorch read for their caller, and hand the numbers on.
+_RELAYS = "torch.optim.lr_scheduler", "torch.amp.grad_scaler"
+
+_trainings = itertools.count()
+
+
+class _Kind(NamedTuple):
+    """How the result of a read is kept, which the script may go on to change.
+    """
+
+    keep: Callable[[Any], Any] = lambda value: value
+    give: Callable[[Any, Callable[[], Any]], Any] = lambda kept, _: kept
+    measure: Callable[[Any], int] = lambda tensor: 0  # about the bytes
+
+
+def _give_array(kept: Any, compute: Callable[[], Any]) -> Any:
+    """A script may rely on an array that shares the memory of its tensor."""
+    own = compute()
+    return own if own.shape == kept.shape and (own == kept).all() else kept
+
+
+_VALUE = _Kind()
+_LIST = _Kind(json.dumps, lambda kept, _: json.loads(kept),
+              lambda x: (20 if x.is_floating_point() else 8) * x.numel())
+_ARRAY = _Kind(lambda x: x.copy(), _give_array, lambda x: int(x.nbytes))
+_KINDS = {"tolist": _LIST, "numpy": _ARRAY, "__array__": _ARRAY,
+          **dict.fromkeys("item is_nonzero equal allclose __bool__ __float__ "
+                          "__int__ __index__ __contains__ __format__ __repr__"
+                          .split(), _VALUE)}
+
+
+class Owner(Protocol):
+    def is_in_script(self) -> bool:
+        """False in other threads, and in the code that a replay skips."""
+
+    def is_replaying(self) -> bool: ...
+
+    def await_turn(self) -> None:
+        """Returns when the lead has ended the turn in hand."""
+
+    def note_miss(self) -> None:
+        """The script has got a value that it did not have in this turn."""
+
+
+class Journal:
+    def __init__(self, client: Client) -> None:
+        self._client = client
+        self._reader, self._writer = Reader(client), Writer(client)
+        self._first = next(_trainings) * _TURNS
+        self._keys: dict[tuple[str, CodeType, int], int] = {}  # by line
+        self._ignored: set[CodeType] = set()
+        self._is_in_turn = False
+
+        # These describe the turn in hand.
+        self._number = self._first
+        self._counts: Counter[int] = Counter()  # of its reads, by key
+        self._noted: dict[int, list[Any]] = {}  # None for what is left out
+        self._n_bytes = 0  # of these
+        self._answers: dict[int, list[Any]] | None = None  # once needed
+        self._has_all = False
+
+    def watch(self, owner: Owner) -> None:
+        self._owner = owner
+        reads.wrap(_KINDS, self._read, self._ignored)
+
+    @property
+    def has_reads(self) -> bool:
+        return bool(self._keys)
+
+    # ---- turns ----
+
+    def begin_turn(self, turn: int) -> None:
+        self._number, self._is_in_turn = self._first + turn, True
+        self._counts.clear()
+        self._noted, self._n_bytes, self._answers = {}, 0, None
+
+    def end_turn(self, is_live: bool, leads: bool) -> None:
+        """Only a live worker has made the turn for the first time."""
+        if self._is_in_turn and is_live:
+            self._writer.keep(self._number, self._noted)
+        self._number += self._is_in_turn
+        self._is_in_turn = False
+        if not leads:
+            self._writer.follow()
+        elif is_live:
+            self.send()
+
+    def send(self) -> None:
+        """This worker leads, and the run needs all turns that it has ended."""
+        self._writer.send(self._number)
+
+    def refresh(self) -> None:
+        """The lead has gone on."""
+        self._reader.refresh()
+
+    def has_answers(self) -> bool:
+        """Whether the turn in hand is replayed, and the journal has all of its
+        reads. Then nothing that it computes matters."""
+        return (self._is_in_turn and self._owner.is_replaying()
+                and bool(self._get_answers()) and self._has_all)
+
+    def _get_answers(self) -> dict[int, list[Any]]:
+        if self._answers is None:
+            self._owner.await_turn()
+            self._answers = self._reader.find(self._number) or {}
+            self._has_all = not any(x is None for values
+                                    in self._answers.values() for x in values)
+        return self._answers
+
+    # ---- the last words of a lead ----
+
+    def leave_behind(self, tree: dict[str, Any]) -> None:
+        """The run stops, and its checkpoint cannot have this. It is dropped
+        when the run goes on."""
+        self._writer.keep(self._first + _TURNS - 1, tree)
+        self.send()
+
+    def find_left(self) -> Any:
+        return Reader(self._client).find(self._first + _TURNS - 1)
+
+    # ---- reads ----
+
+    def decide(self, key: int, own: bool) -> bool:
+        """As a read, for what code has decided that a replay skips."""
+        return bool(self._ask(key, _VALUE, partial(bool, own), lambda: None)
+                    if self._is_in_turn else own)
+
+    def _read(self, name: str, caller: FrameType, call: partial[Any]) -> Any:
+        while get_module(caller) in _RELAYS and caller.f_back:
+            caller = caller.f_back
+        if is_library(caller):
+            self._ignored.add(caller.f_code)
+        elif self._is_in_turn and self._owner.is_in_script():
+            line = name, caller.f_code, caller.f_lineno
+            if line not in self._keys:
+                self._keys[line] = digest([name, describe_line(caller)]) >> 32
+            return self._ask(self._keys[line], _KINDS[name], call,
+                             self._owner.note_miss)
+        return call()
+
+    def _ask(self, key: int, kind: _Kind, call: partial[Any],
+             note_miss: Callable[[], None]) -> Any:
+        """A read that raises an error is not counted."""
+        if not self._owner.is_replaying():
+            value = call()
+            self._noted.setdefault(key, []).append(
+                kind.keep(value) if self._makes_room(kind, call.args[0])
+                else None)
+        elif (kept := self._find(key)) is not None:
+            value = kind.give(kept, call)
+        else:
+            value = call()
+            note_miss()
+        self._counts[key] += 1
+        return value
+
+    def _find(self, key: int) -> Any:
+        values, i = self._get_answers().get(key, ()), self._counts[key]
+        return values[i] if i < len(values) else None
+
+    def _makes_room(self, kind: _Kind, tensor: Any) -> bool:
+        """JSON has no complex numbers."""
+        size = _ENTRY_BYTES + kind.measure(tensor)
+        limit = _LARGE_LIMIT if size > _SMALL_BYTES else _abi.JOURNAL_LIMIT
+        if (self._writer.size + self._n_bytes + size > limit
+                or getattr(tensor, "is_complex", bool)()):
+            return False
+        self._n_bytes += size
+        return True

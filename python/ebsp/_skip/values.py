@@ -1,0 +1,155 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Keeps the variables of the lead's script true: by the journal in a replay,
+by a state at its end, and by never letting a misled script lead."""
+from __future__ import annotations
+
+import sys
+from typing import Any
+
+from torch.optim import Optimizer
+
+from .. import _abi, _process
+from .._follow import readings
+from .._journal import steps
+from .._journal.journal import Journal
+from .._journal.variables import Lack, Variables
+from .._lockstep.torch.run import TorchRun
+from .._patch import names
+from .._state.torch.replica import Replica
+from . import averages
+from .loop import Loop
+
+_MISSED = ("ebsp: the run has not kept a number that the script reads here, "
+           "so what it prints of the repeated steps may be false")
+
+
+class Values:
+    """See journal.Owner."""
+
+    def __init__(self, run: TorchRun, replica: Replica, loop: Loop,
+                 journal: Journal, optimizer_steps: steps.Steps) -> None:
+        self._run, self._group, self._replica = run, run.group, replica
+        self._loop, self._replay = loop, loop.replay
+        self._journal, self._steps = journal, optimizer_steps
+        self._variables = Variables(run.tensors, replica.optimizers)
+        self._has_missed = False  # a read
+        self._lacks: list[Lack] = []
+        self._has_lead_part = self._has_missed_lead_part = False
+        self._is_misled = False  # by what it has skipped as a member
+        self._lead = -1  # at the last boundary between two steps
+        run.group.call_on_taking_lead(self._judge_lead)
+
+    def watch(self) -> None:
+        self._journal.watch(self)
+        self._replay.on_goal = self._journal.refresh
+        self._loop.calls.repeats.is_due = self._journal.has_answers
+
+    def are_false(self) -> bool:
+        return bool(self._has_missed or self._lacks or self._is_misled)
+
+    # ---- the journal ----
+
+    def is_in_script(self) -> bool:
+        return readings.is_of_loop() and not (self._loop.calls.is_inside
+                                              or self._steps.is_inside)
+
+    def is_replaying(self) -> bool:
+        """A member that is left behind replays the rest of its mini-batch."""
+        group = self._group
+        return self._replay.is_on or not (group.is_member or group.is_over)
+
+    def await_turn(self) -> None:
+        with readings.unwatched():
+            self._replay.await_goal(self._loop.batch)
+
+    def note_miss(self) -> None:
+        if not self._has_missed and self._group.leads:
+            print(_MISSED, file=sys.stderr)
+        self._has_missed = True
+
+    def end_batch(self) -> None:
+        group, is_live = self._group, self._run.membership.is_live
+        self._journal.end_turn(is_live, group.leads)
+        if self._loop.has_shared_window and self._journal.has_reads:
+            group.keep_lead()  # the others read the losses that they skip
+            self._is_misled |= is_live and not group.leads
+
+    def begin_batch(self) -> None:
+        self._journal.begin_turn(self._loop.batch)
+
+    # ---- replays ----
+
+    def note_replay(self, is_on: bool) -> None:
+        """The patches end with the replay."""
+        self._loop.calls.repeats.forget()
+        for opt in self._replica.optimizers if is_on else ():
+            self._leave_out(opt)
+
+    def note_optimizer(self, opt: Optimizer) -> None:
+        if self._replay.is_on:
+            self._leave_out(opt)
+
+    def _leave_out(self, opt: Optimizer) -> None:
+        if not steps.is_opaque(opt):
+            with names.until(self._replay.scope):
+                self._steps.leave_out(opt, self.is_replaying)
+
+    # ---- states ----
+
+    def note_lead_part(self, is_run: bool) -> None:
+        """The script may change its variables there."""
+        self._has_lead_part = True
+        self._has_missed_lead_part |= not is_run
+
+    def save(self) -> dict[str, Any]:
+        group = self._group
+        if self._run.membership.is_live:
+            self._journal.send()
+        saved = self._variables.save()
+        if self._has_lead_part and self._variables.has_model(saved):
+            group.keep_lead()
+            if self._has_missed_lead_part:
+                group.judge(_abi.REPORT_UNCHECKED, "a moving average may lack "
+                            "the updates of the lost lead worker",
+                            can_check=False)
+        return {"variables": saved}
+
+    def load(self, state: dict[str, Any]) -> None:
+        """A final state has what the last lines have left in the variables."""
+        if "variables" in state:
+            self._lacks = self._variables.load(state["variables"],
+                                               only_models=state["final"])
+        else:
+            averages.load(state.get("averages", {}), self._run.tensors)
+            self._lacks = [Lack("", False)]
+        self._lead = self._group.lead
+        if self._group.leads:
+            self._judge_lead()
+
+    # ---- a new lead ----
+
+    def has_misled_lead(self) -> bool:
+        """All members ask this between two steps. Starting such a script again
+        gives it the values of the lead that it succeeds."""
+        group = self._group
+        before, self._lead = self._lead, group.lead
+        if before in (-1, group.lead) or self._run.local.is_on:
+            return False
+        return bool(group.from_lead("a new lead", lambda: [
+            self._is_misled or self._has_missed_lead_part
+            and group.has_lost_lead]) == [True]
+            and not _process.has_left_training())
+
+    def _judge_lead(self) -> None:
+        group = self._group
+        lack = max(self._lacks, key=lambda x: x.is_model, default=None)
+        if self._has_missed:
+            group.judge(_abi.REPORT_UNCHECKED, "the lead's script has repeated "
+                        "steps without the numbers that it had read in them",
+                        can_check=False)
+        elif lack and lack.is_model:
+            group.judge(_abi.REPORT_UNCHECKED, "the lead's script has not got "
+                        f'its variable "{lack.variable}" back', can_check=False)
+        elif lack:
+            group.judge(_abi.REPORT_SAME, "what the script has kept in tensors "
+                        "during the replayed steps")
