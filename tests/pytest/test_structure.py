@@ -60,12 +60,13 @@ _lockstep:     helpers _patch _client _objects _tree _generators _advice
                _process _claim _device _group _state _data _membership _sync
                _collectives _loop _accumulation
 
+_journal:      helpers _patch _client _objects _tree _state
 _follow:       helpers _patch _process _state _data _sync
 _split:        helpers _patch _objects _tree _generators _device _group _state
                _sync _collectives _lockstep
 _skip:         helpers _patch _client _progress _tree _generators _advice
-               _process _group _state _data _membership _sync _lockstep _follow
-               _split
+               _process _group _state _data _membership _sync _lockstep _journal
+               _follow _split
 _checks:       helpers _patch _objects _generators _advice _process _group
                _state _data _sync _accumulation _lockstep _follow _skip
 _proof:        helpers _patch _generators _advice _process _group _state _data
@@ -76,13 +77,13 @@ _integrations: helpers _patch _objects _tree _process _claim _group _state
                _data _membership _collectives _loop _accumulation _lockstep
                _proof
 _dealt:        helpers _patch _client _advice _process _device _state _data
-               _follow _output
+               _journal _follow _output
 _ddp:          helpers _patch _host _client _tree _advice _process _device
                _group _state _sync _collectives _checks _integrations
 
 _arrays:       helpers _patch _process _group _state _lockstep _proof _dealt
 _auto:         helpers _patch _process _claim _state _data _lockstep
-               _follow _skip _proof _integrations _dealt
+               _journal _follow _skip _proof _integrations _dealt
 torch:         helpers _patch _process _device _group _state _data _lockstep
                _proof _dealt
 lightning:     _integrations torch

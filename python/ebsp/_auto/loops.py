@@ -48,6 +48,9 @@ class _Joiner:
             if not _process.is_lockstep():
                 from .._dealt.steps import optimizers
                 optimizers.watch(optimizer)
+            elif isinstance(optimizer, torch.optim.LBFGS):
+                from .._journal import steps
+                steps.watch_first_step(optimizer)
             self._look = pytorch.uncompiled(self._join_if_due)
             self._note_scaler = pytorch.uncompiled(parts.note_scaler)
 

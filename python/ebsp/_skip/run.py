@@ -83,7 +83,7 @@ class SkippingRun(TorchRun):
         """With `ends_loader` a stop leaves the script its last lines."""
         self._joined_loop = Joined(self)
         journal = Journal(client)
-        self._steps = steps.Steps(journal)
+        self._steps = steps.Steps(journal, lambda: self.values.is_replaying())
         super().__init__(client, tensors, optimizers, None, *rest)
         self.loader = loader
         self._step_start: dict[str, Any] = {}  # see describe_place
@@ -258,7 +258,7 @@ class SkippingRun(TorchRun):
     def _take_optimizer(self, opt: Optimizer) -> None:
         self._steps.watch(opt)
         if steps.is_opaque(opt):
-            self._steps.leave_out(opt, lambda: self.values.is_replaying())
+            self._steps.leave_out(opt)
 
     def _begin_step(self, opt: Optimizer) -> None:
         self.skipping.begin_step(opt)

@@ -92,7 +92,7 @@ class Values:
     def _leave_out(self, opt: Optimizer) -> None:
         if not steps.is_opaque(opt):
             with names.until(self._replay.scope):
-                self._steps.leave_out(opt, self.is_replaying)
+                self._steps.leave_out(opt)
 
     # ---- states ----
 

@@ -28,7 +28,7 @@ class Values:
                  optimizers: Sequence[Optimizer]) -> None:
         self._exchange, self._journal = exchange, Journal(exchange.client)
         self._variables = Variables(table, optimizers)
-        self._steps = Steps(self._journal)
+        self._steps = Steps(self._journal, self.is_replaying)
         self._optimizers = optimizers
         self._is_behind = exchange.goal > 0  # it has not got its tensors yet
         self._left: Any = self._is_behind and self._journal.find_left()

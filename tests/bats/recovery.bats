@@ -1,0 +1,149 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: Apache-2.0
+# A script that repeats steps gets the variables, files and lines that it has alone.
+# shellcheck disable=SC2154,SC2034 # variables of the loaded files
+load ebsp
+load python
+load jobs
+load loops
+
+loops=recovering.py
+verdict='no difference found$'
+
+# begin_at STEP 'WORD...' OPTION...: two workers are held there.
+begin_at() {
+    # shellcheck disable=SC2086 # the words
+    alone $2 >lines
+    script_shares 1:1
+    hold "$1"
+    bg log ebsp run -r run -n 2 -p "$restless" "${@:3}" "${command[@]}"
+    run=$!
+    held 0 1
+}
+
+interrupt() {
+    kill -TERM "$run"
+    finish "$run"
+    release
+}
+
+resume() {
+    bg log ebsp run --resume run
+    run=$!
+}
+
+prints_as_alone() {
+    diff <(grep ^epoch lines) <(grep -o 'epoch [0-9]*: .*' log | tail -n "$(grep -c ^epoch lines)")
+}
+
+# work_of FILE: prints the loads and calls of the evaluations, and the updates.
+work_of() { sed -n 's/.*work: //p' "$1" | head -n 1; }
+
+# bats test_tags=torches
+@test "a resumed script has its scores, its copies of the model, its files and its lines" {
+    local alone resumed
+    begin_at 26 stacked
+    interrupt
+    resume
+    ends_as_alone
+    prints_as_alone
+    read -ra alone < <(work_of lines)
+    read -ra resumed < <(work_of log)
+    # Of six evaluations the first has shown the shapes.
+    ((resumed[0] <= alone[0] - 5 * 32 && resumed[2] <= alone[2] - 25))
+}
+
+# bats test_tags=extra
+@test "a replay calls a closure as often as L-BFGS has" {
+    begin_at 18 closure
+    interrupt
+    resume
+    ends_as_alone
+    prints_as_alone
+}
+
+# bats test_tags=extra
+@test "the processes of a resumed loader go on with their random numbers" {
+    begin_at 18 crops
+    interrupt
+    resume
+    ends_as_alone
+}
+
+# bats test_tags=extra
+@test "a resumed lead repeats the lines of the main process" {
+    loops=recovering_prepared.py begin_at 26 plain
+    interrupt
+    resume
+    ends_as_alone
+}
+
+@test "the successor of a lead does not go on with the losses that it has skipped" {
+    begin_at 14 accumulating
+    kill -KILL "$(pid_of 0)"
+    release
+    ends_as_alone
+    prints_as_alone
+}
+
+# bats test_tags=extra
+@test "a successor that has left out the lines of the main process starts again" {
+    loops=recovering_prepared.py begin_at 26 plain
+    kill -KILL "$(pid_of 0)"
+    release
+    finish "$run"
+    cat log
+    diff <(ls alone) <(ls out)
+}
+
+# bats test_tags=extra
+@test "a replacement that becomes the lead has the history of the steps that it has missed" {
+    local step=10
+    begin_at "$step" patient
+    kill -KILL "$(pid_of 1)"
+    hold $((++step))
+    while_running grep -q 'rank=1 waits to enter' run/log
+    until has_had 1 ready 2; do
+        hold $((++step))
+        held 0
+    done
+    hold $((step + 2))
+    held 0 1
+    kill -KILL "$(pid_of 0)"
+    release
+    ends_as_alone
+}
+
+# bats test_tags=extra
+@test "without its journal a resumed script loses no file, and the verdict says so" {
+    local best
+    begin_at 26 patient
+    interrupt
+    best=$(echo out/best-*)
+    cp "$best" best
+    truncate -s 1000 run/journal
+    resume
+    finish "$run"
+    cat log
+    grep "not checked, because the lead's script has repeated steps without the numbers" log
+    cmp best "$best"*
+}
+
+# bats test_tags=extra
+@test "under dealt steps a resumed script has its history and its best weights" {
+    alone plain >lines
+    hold 26
+    bg log ebsp run -r run -n 1 -p asp "${command[@]}"
+    run=$!
+    held 0
+    interrupt
+    grep ^epoch log >before
+    resume
+    finish "$run"
+    cat log
+    [ "$status" -eq 0 ]
+    run -1 grep "has not got" log
+    grep ^epoch log | head -n "$(wc -l <before)" | diff before -
+    # The weights that the script has kept in memory follow two numbers and the history.
+    tail -n +$((3 + 3 * $(grep -c ^epoch log))) out/result | head -n 67 | diff - out/best-*
+}
