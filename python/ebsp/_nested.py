@@ -2,7 +2,8 @@
 """Walks over values that are nested in mappings, lists and tuples."""
 from __future__ import annotations
 
-from typing import Any, Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Mapping
+from typing import Any, Callable, Iterable, Iterator, Sequence
 
 Test = Callable[[Any], bool]
 

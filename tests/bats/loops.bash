@@ -66,7 +66,7 @@ resumes() {
     bg log ebsp run --resume run
     run=$!
     ends_as_alone
-    grep -A 99 "the numbers that it prints now are not valid" log | grep "the training goes on"
+    grep -A 99 "repeats the finished steps" log | grep "the training goes on"
     stat -c '%i %y' out/step-5 | diff before -
 }
 

@@ -24,18 +24,6 @@ verdict="no difference found"
 }
 
 # bats test_tags=extra
-@test "a loop that evaluates is told of its own way to resume" {
-    begin 2 evaluated
-    kill -TERM "$run"
-    finish "$run"
-    grep "the program's own option to resume" log
-    release
-    expect 0 run --resume run
-    equals_alone
-    stdout_has "not checked, because the lead's script has repeated its evaluations"
-}
-
-# bats test_tags=extra
 @test "a run that has joined at its loader is resumed with skipped passes" {
     begin 2 prepared --mini-batches cut
     kill -TERM "$run"

@@ -79,6 +79,7 @@ work_of() { sed -n 's/.*work: //p' "$1" | head -n 1; }
 }
 
 @test "the successor of a lead does not go on with the losses that it has skipped" {
+    verdict="no difference found, apart from what the lead's script has added up in tensors"
     begin_at 14 accumulating
     kill -KILL "$(pid_of 0)"
     release

@@ -195,17 +195,8 @@ loses() {
 
 # bats test_tags=extra,torches
 @test "a resumed loop ends at its own count, and splits its calls again" {
-    verdict="no difference found, apart from what the script has noted in replayed steps"
     resumes counted
     grep "split calls had about" log
-}
-
-# bats test_tags=extra
-@test "a loop that evaluates hears at an interruption what a resume forgets" {
-    begin 2 epoch_loss
-    kill -TERM "$run"
-    finish "$run"
-    grep "forgets the script's best score" log
 }
 
 # bats test_tags=extra

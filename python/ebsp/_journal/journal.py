@@ -24,6 +24,7 @@ _TURNS = 1 << 40  # the numbers of pages that each training has
 # Large reads leave the last quarter of the journal to the small ones.
 _SMALL_BYTES, _LARGE_LIMIT = 256, _abi.JOURNAL_LIMIT * 3 // 4
 _ENTRY_BYTES = 20
+CALLS_AGAIN, GENERATORS = range(2)  # the keys of what is no read
 # These parts of PyTorch read for their caller, and hand the numbers on.
 _RELAYS = "torch.optim.lr_scheduler", "torch.amp.grad_scaler"
 
@@ -146,10 +147,12 @@ class Journal:
 
     # ---- reads ----
 
-    def decide(self, key: int, own: bool) -> bool:
-        """As a read, for what code has decided that a replay skips."""
-        return bool(self._ask(key, _VALUE, partial(bool, own), lambda: None)
-                    if self._is_in_turn else own)
+    def recall(self, key: int, own: Any) -> Any:
+        """As a read, for a small value that a replay cannot work out. Without
+        a note it keeps its own."""
+        if not self._is_in_turn:
+            return own
+        return self._ask(key, _VALUE, partial(_VALUE.keep, own), lambda: None)
 
     def _read(self, name: str, caller: FrameType, call: partial[Any]) -> Any:
         while get_module(caller) in _RELAYS and caller.f_back:

@@ -10,9 +10,7 @@ import torch
 from torch.optim import LBFGS, Optimizer
 
 from .._patch import names, pytorch
-from .journal import Journal
-
-_CALLS_AGAIN = 0  # a key of the journal
+from .journal import CALLS_AGAIN, Journal
 
 
 def is_opaque(opt: Optimizer) -> bool:
@@ -40,12 +38,12 @@ class Steps:
     def pause(self) -> None:
         """The optimizer calls its closure."""
         if self._n_calls:
-            self._journal.decide(_CALLS_AGAIN, True)
+            self._journal.recall(CALLS_AGAIN, True)
         self.is_inside, self._n_calls = False, self._n_calls + 1
 
     def end(self) -> None:
         if self._n_calls:
-            self._journal.decide(_CALLS_AGAIN, False)
+            self._journal.recall(CALLS_AGAIN, False)
         self.is_inside, self._n_calls = False, 0
 
     def leave_out(self, opt: Optimizer) -> None:
@@ -71,7 +69,7 @@ class Steps:
         return loss
 
     def repeat(self, closure: Callable[[], Any]) -> None:
-        while self._journal.decide(_CALLS_AGAIN, False):
+        while self._journal.recall(CALLS_AGAIN, False):
             closure()
 
 

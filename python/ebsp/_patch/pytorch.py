@@ -345,10 +345,13 @@ def is_of_pytorch(opt: Any) -> bool:
     return type(opt).__module__.startswith("torch.optim")
 
 
+def _list_callers() -> Iterator[FrameType]:
+    return (frame for frame, _ in traceback.walk_stack(sys._getframe()))
+
+
 def is_in_step() -> bool:
     """Whether the step of an optimizer has led to this call."""
-    return any(frame.f_globals is vars(_OPTIMIZERS)
-               for frame, _ in traceback.walk_stack(sys._getframe()))
+    return any(x.f_globals is vars(_OPTIMIZERS) for x in _list_callers())
 
 
 def wrap_step(opt: Any, wrapper: _Function) -> None:
@@ -634,7 +637,7 @@ def would_be_compiled() -> bool:
     """Whether the caller is inside a function that torch.compile has made."""
     return any(frame.f_globals.get("__name__") == "torch._dynamo.eval_frame"
                and "callback" in frame.f_code.co_freevars
-               for frame, _ in traceback.walk_stack(sys._getframe()))
+               for frame in _list_callers())
 
 
 def is_in_compiler() -> bool:

@@ -11,7 +11,6 @@ from torch import Tensor
 
 from .. import _nested
 from .._follow.parts import list_outermost
-from .._objects import has_state
 from .._patch import python
 from .._state.torch.tensors import Tensors
 
@@ -20,8 +19,9 @@ def load(stored: dict[str, list[Tensor]], model: Tensors) -> None:
     shapes = {x.shape for x in (*model.trained, *model.get_buffers())}
     trained = {0, *(x.data_ptr() for x in model.whole.parameters()),
                *(x.data_ptr() for x in model.whole.buffers())}
-    holders = python.find_objects(lambda kind: kind.__name__ in stored)
-    for holder in filter(has_state, list_outermost(holders)):
+    for holder in list_outermost(python.find_objects(
+            lambda kind: kind.__name__ in stored
+            and hasattr(kind, "load_state_dict"))):
         given = stored[type(holder).__name__]
         own = [x for x in _nested.find(holder.state_dict(), torch.is_tensor)
                if (x.shape in shapes or x.numel() == 1)

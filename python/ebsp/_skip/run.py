@@ -71,6 +71,7 @@ class Joined(Listener):
 
     def on_admission(self) -> None:
         self._run.skipping.agreement.admit(self._run.skipping.batch)
+        self._run.values.admit()
 
     def on_load(self, state: dict[str, Any], has_members: bool) -> None:
         self._run.skipping.replay.load(state)

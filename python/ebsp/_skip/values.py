@@ -10,8 +10,9 @@ from torch.optim import Optimizer
 
 from .. import _abi, _process
 from .._follow import readings
+from .._generators import Generators
 from .._journal import steps
-from .._journal.journal import Journal
+from .._journal.journal import GENERATORS, Journal
 from .._journal.variables import Lack, Variables
 from .._lockstep.torch.run import TorchRun
 from .._patch import names
@@ -35,7 +36,7 @@ class Values:
         self._has_missed = False  # a read
         self._lacks: list[Lack] = []
         self._has_lead_part = self._has_missed_lead_part = False
-        self._is_misled = False  # by what it has skipped as a member
+        self._has_skipped = False  # passes of the lead, as a member
         self._lead = -1  # at the last boundary between two steps
         run.group.call_on_taking_lead(self._judge_lead)
 
@@ -43,6 +44,10 @@ class Values:
         self._journal.watch(self)
         self._replay.on_goal = self._journal.refresh
         self._loop.calls.repeats.is_due = self._journal.has_answers
+
+    @property
+    def _is_misled(self) -> bool:
+        return self._has_skipped and self._journal.has_reads
 
     def are_false(self) -> bool:
         return bool(self._has_missed or self._lacks or self._is_misled)
@@ -70,12 +75,17 @@ class Values:
     def end_batch(self) -> None:
         group, is_live = self._group, self._run.membership.is_live
         self._journal.end_turn(is_live, group.leads)
-        if self._loop.has_shared_window and self._journal.has_reads:
-            group.keep_lead()  # the others read the losses that they skip
-            self._is_misled |= is_live and not group.leads
+        if self._loop.has_shared_window:
+            self._has_skipped |= is_live and not group.leads
+            if self._journal.has_reads:  # the others have read false losses
+                group.keep_lead()
 
     def begin_batch(self) -> None:
+        """A script may draw from Python's generators without a seed."""
         self._journal.begin_turn(self._loop.batch)
+        if self._loop.batch == 0:
+            own = Generators()
+            own.load(self._journal.recall(GENERATORS, own.save()))
 
     # ---- replays ----
 
@@ -128,6 +138,13 @@ class Values:
 
     # ---- a new lead ----
 
+    def admit(self) -> None:
+        """The lead hands over to no newcomer that has false values."""
+        is_false = self._has_missed or any(x.is_model for x in self._lacks)
+        if any(self._group.gather("the values of newcomers",
+                                  is_false).values()):
+            self._group.keep_lead()
+
     def has_misled_lead(self) -> bool:
         """All members ask this between two steps. Starting such a script again
         gives it the values of the lead that it succeeds."""
@@ -135,10 +152,10 @@ class Values:
         before, self._lead = self._lead, group.lead
         if before in (-1, group.lead) or self._run.local.is_on:
             return False
-        return bool(group.from_lead("a new lead", lambda: [
-            self._is_misled or self._has_missed_lead_part
-            and group.has_lost_lead]) == [True]
-            and not _process.has_left_training())
+        is_misled = self._is_misled or (self._has_missed_lead_part
+                                        and group.has_lost_lead)
+        return not _process.has_left_training() and bool(
+            group.from_lead("a new lead", lambda: is_misled))
 
     def _judge_lead(self) -> None:
         group = self._group
@@ -150,6 +167,6 @@ class Values:
         elif lack and lack.is_model:
             group.judge(_abi.REPORT_UNCHECKED, "the lead's script has not got "
                         f'its variable "{lack.variable}" back', can_check=False)
-        elif lack:
-            group.judge(_abi.REPORT_SAME, "what the script has kept in tensors "
-                        "during the replayed steps")
+        elif lack or self._has_skipped:
+            group.judge(_abi.REPORT_SAME, "what the lead's script has added up "
+                        "in tensors while it skipped passes")
