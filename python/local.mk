@@ -196,6 +196,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_integrations/lightning/windows.py \
 	python/ebsp/_interface.py \
 	python/ebsp/_journal/__init__.py \
+	python/ebsp/_journal/draws.py \
 	python/ebsp/_journal/journal.py \
 	python/ebsp/_journal/pages.py \
 	python/ebsp/_journal/paths.py \

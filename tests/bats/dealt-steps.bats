@@ -283,11 +283,12 @@ ends_as_alone() {
 }
 
 # bats test_tags=extra
-@test "a resumed script that stops in the finished steps fails the run" {
+@test "without its journal a resumed script that stops in the finished steps fails the run" {
     use stopping
     expect 0 run -r run -n 2 -p bsp "${command[@]}"
+    expect 0 run --resume run
+    rm run/journal
     expect 1 run --resume run
-    stderr_has 'repeats its evaluations with one model'
     stderr_has 'has ended while it repeated the finished steps'
 }
 

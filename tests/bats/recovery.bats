@@ -42,7 +42,7 @@ work_of() { sed -n 's/.*work: //p' "$1" | head -n 1; }
 # bats test_tags=torches
 @test "a resumed script has its scores, its copies of the model, its files and its lines" {
     local alone resumed
-    begin_at 26 stacked
+    begin_at 26 'stacked mixup'
     interrupt
     resume
     ends_as_alone

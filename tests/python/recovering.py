@@ -10,6 +10,7 @@ weights and its best file. All that ends up as numbers in FOLDER. The words are:
     stacked       an optimizer of its own needs gradients, and counts its steps
     closure       L-BFGS calls a closure, which counts its calls
     crops         the process of the loader draws random numbers
+    mixup         the data set and the loop draw from one generator of Python
     patient       it does not stop early
 """
 import copy
@@ -27,6 +28,8 @@ from torch.optim import swa_utils
 from torch.utils.data import DataLoader, Dataset
 
 FOLDER, WORDS = Path(sys.argv[1]), sys.argv[2:]
+IS_AUGMENTED = "crops" in WORDS or "mixup" in WORDS
+random.seed(0)
 torch.manual_seed(0)
 X = torch.randn(64, 4)
 Y = (X[:, :3] + 1.5 * torch.randn(64, 3)).argmax(1)
@@ -44,7 +47,7 @@ class Samples(Dataset):
 
     def __getitem__(self, i):
         work[LOADS] += not self.is_training
-        shift = self.is_training and "crops" in WORDS and random.random()
+        shift = self.is_training and IS_AUGMENTED and random.random()
         return X[self.first + i] + shift, Y[self.first + i]
 
 
@@ -135,7 +138,8 @@ def main(accelerator=None):
             if "closure" in WORDS:
                 total += opt.step(make_pass).item()
             else:
-                total += make_pass().item()
+                total += make_pass().item() * (
+                    random.random() if "mixup" in WORDS else 1)
                 if "accumulating" in WORDS and i % 2 == 0:
                     continue
                 opt.step()

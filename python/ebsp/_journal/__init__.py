@@ -9,6 +9,7 @@ variables to its tensors, by which these are restored.
     journal.py    notes the reads of each turn, or answers them
     pages.py      how the run stores them
     steps.py      leaves out the steps of optimizers in a replay
+    draws.py      the generators that a skipped load would leave elsewhere
     variables.py  the tensors that the training has changed
     paths.py      the paths from the script's variables to its objects
 """

@@ -147,12 +147,17 @@ class Journal:
 
     # ---- reads ----
 
-    def recall(self, key: int, own: Any) -> Any:
-        """As a read, for a small value that a replay cannot work out. Without
-        a note it keeps its own."""
+    def recall(self, key: int, own: Any, n_bytes: int = 0) -> Any:
+        """As a read, for a value that a replay cannot work out. If the lead
+        has had none here, the replay keeps its own."""
+        def note_miss() -> None:
+            if key in self._get_answers():
+                self._owner.note_miss()
+
         if not self._is_in_turn:
             return own
-        return self._ask(key, _VALUE, partial(_VALUE.keep, own), lambda: None)
+        return self._ask(key, _Kind(measure=lambda _: n_bytes),
+                         partial(_VALUE.keep, own), note_miss)
 
     def _read(self, name: str, caller: FrameType, call: partial[Any]) -> Any:
         while get_module(caller) in _RELAYS and caller.f_back:

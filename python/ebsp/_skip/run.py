@@ -16,6 +16,7 @@ from .._follow import readings
 from .._group.events import Listener
 from .._group.passes import Pass
 from .._journal import steps
+from .._journal.draws import Draws
 from .._journal.journal import Journal
 from .._lockstep.torch import run as _run
 from .._lockstep.torch.run import TorchRun
@@ -95,10 +96,11 @@ class SkippingRun(TorchRun):
                                    lambda x: self.samples.note_forward(x),
                                    lambda: self.samples.has_loader,
                                    self._lose_samples)
-        self.samples: Samples = Samples(self, self.skipping, self._advance,
-                                        self.end_loop)
         self.values: Values = Values(self, self._replica, self.skipping,
                                      journal, self._steps)
+        self.samples: Samples = Samples(
+            self, self.skipping, self._advance, self.end_loop,
+            Draws(journal, self.values.is_replaying))
         self.membership.expect_replay(self._save_rest, self.values.are_false)
         self.stepping.reduce_on_use()
         self.passes.ahead.set_lag(0, is_fixed=True)

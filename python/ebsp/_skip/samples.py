@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import weakref
 from collections import deque
+from functools import partial
 from typing import Any, Callable, Protocol
 
 import torch
@@ -19,6 +20,7 @@ from .._follow import readings, samples
 from .._follow.loop import Role
 from .._follow.readings import Drawn, Reading
 from .._group.events import Epoch
+from .._journal.draws import Draws
 from .._lockstep.torch.run import TorchRun
 from .._split.channel import Stage
 from .._state.torch.table import fingerprint
@@ -41,11 +43,12 @@ class Advance(Protocol):
 
 
 class Samples(samples.Samples):
-    def __init__(self, run: TorchRun, loop: Loop,
-                 advance: Advance, end_loop: Callable[[], None]) -> None:
+    def __init__(self, run: TorchRun, loop: Loop, advance: Advance,
+                 end_loop: Callable[[], None], draws: Draws) -> None:
         super().__init__(loop)
         self._run, self._group, self._loop = run, run.group, loop
         self._advance, self._end_loop = advance, end_loop
+        self._draws = draws
         self._other: Reading | None = None  # that has fed the last pass
         self._lag = 0  # the mini-batches that the loop takes ahead
         self._pending: deque[int] = deque()  # their sizes
@@ -225,7 +228,7 @@ class Samples(samples.Samples):
         loop, began_ns = self._loop, self._group.read_clock()
         if self._has_cached and self._run.membership.is_live:
             loop.agreement.note_cached()
-        batch = super()._give(drawn)
+        batch = self._draws.load(partial(super()._give, drawn))
         self._run.stopwatch.count_loading(self._group.read_clock() - began_ns)
         if not self._lag:
             loop.correct_size(self._count(drawn))

@@ -10,9 +10,8 @@ from torch.optim import Optimizer
 
 from .. import _abi, _process
 from .._follow import readings
-from .._generators import Generators
 from .._journal import steps
-from .._journal.journal import GENERATORS, Journal
+from .._journal.journal import Journal
 from .._journal.variables import Lack, Variables
 from .._lockstep.torch.run import TorchRun
 from .._patch import names
@@ -81,11 +80,7 @@ class Values:
                 group.keep_lead()
 
     def begin_batch(self) -> None:
-        """A script may draw from Python's generators without a seed."""
         self._journal.begin_turn(self._loop.batch)
-        if self._loop.batch == 0:
-            own = Generators()
-            own.load(self._journal.recall(GENERATORS, own.save()))
 
     # ---- replays ----
 

@@ -1,0 +1,34 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Notes the generators of Python and NumPy where a skipped load would leave
+them elsewhere, and the script's own lines draw from them, as for mixup."""
+from __future__ import annotations
+
+from typing import Any, Callable
+
+from .._generators import Generators, States, are_equal
+from .journal import GENERATORS, Journal
+
+_BYTES = 10_000  # of both
+
+
+class Draws:
+    def __init__(self, journal: Journal,
+                 is_replaying: Callable[[], bool]) -> None:
+        self._journal, self._is_replaying = journal, is_replaying
+        self._generators = Generators()
+        self._left: States = {}  # by the last load
+
+    def load(self, give: Callable[[], Any]) -> Any:
+        """`give` loads a mini-batch, or skips that."""
+        generators = self._generators
+        if self._is_replaying():
+            batch, self._left = give(), {}
+            if states := self._journal.recall(GENERATORS, None):
+                generators.load(states)
+            return batch
+        before, batch = generators.save(), give()
+        has_drawn = not are_equal(self._left, before)
+        self._left = generators.save()
+        if has_drawn and not are_equal(before, self._left):
+            self._journal.recall(GENERATORS, self._left, _BYTES)
+        return batch
