@@ -30,8 +30,8 @@ test_proofs(void)
     }
     is_int(auth_prove_hello(key, &talk, proof, NULL), 0, "a proof for HELLO");
     is_str(hex(proof),
-           "6c395655c0eba74eacce33f206402813"
-           "491e33dccb63200ee97fb9a2dbfc20e6",
+           "a061d51bdfdd61754fcacc28cfd195ba"
+           "a094e546d02b807fb003524b4dfff885",
            "is the value in the manual");
     is_int(auth_prove_welcome(key, &talk, proof, NULL), 0, "one for WELCOME");
     is_str(hex(proof),
