@@ -87,8 +87,16 @@ enum {
  * place of mini-batches, so `batches` is their limit, and `epochs` is 0. */
 #define EBSP_START_WHOLE_STEPS 4u
 
-/* All workers of a run tell the same, except for `ahead`, `precision`, `flags`
- * and the types of their constants. */
+/* Since 1.17.  A source file that the program has loaded, as two hashes. */
+struct ebsp_source {
+    uint64_t name; /* the same for this file on every machine */
+    uint64_t content;
+};
+
+#define EBSP_MAX_SOURCES 4096
+
+/* All workers of a run tell the same, except for `ahead`, `precision`,
+ * `flags`, `source` and the types of their constants. */
 struct ebsp_start {
     uint32_t struct_size, tensor_stride;
     const struct ebsp_tensor *tensor;
@@ -126,6 +134,10 @@ struct ebsp_start {
      * the sketches of these differ by at most 0.01.  0 is unknown. */
     uint64_t constant_types; /* a hash */
     double constant_sketch[2];
+    /* Since 1.17.  If two workers both list their files, only those that both
+     * have loaded are compared, and `code` is not. */
+    const struct ebsp_source *source;
+    uint32_t n_sources, source_stride;
 };
 
 /* Valid until ebsp_close.  Tensor i begins at offset[i] of `push` and of the

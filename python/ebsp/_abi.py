@@ -18,6 +18,7 @@ MAX_ADDENDS = 1024
 MAX_NOTICE = 8000
 JOURNAL_LIMIT = 256 << 20
 SKETCH_SIZE = 16
+MAX_SOURCES = 4096
 START_MOVING_SUMS, START_RESCUES, START_WHOLE_STEPS = 1, 2, 4
 (COLLECT_ENTER, COLLECT_STEP, COLLECT_PLAIN, COLLECT_STATE,
  COLLECT_END) = 1, 2, 3, 4, 5
@@ -65,6 +66,10 @@ class Tensor(Structure):
                 ("group", c_uint32), ("reserved", c_uint32)]
 
 
+class Source(Structure):
+    _fields_ = [("name", c_uint64), ("content", c_uint64)]
+
+
 class Start(Structure):
     _fields_ = [("struct_size", c_uint32), ("tensor_stride", c_uint32),
                 ("tensor", POINTER(Tensor)), ("n_tensors", c_uint64),
@@ -78,7 +83,9 @@ class Start(Structure):
                 ("sketch", c_double * SKETCH_SIZE),
                 ("precision", POINTER(c_uint8)), ("flags", c_uint64),
                 ("constant_types", c_uint64),
-                ("constant_sketch", c_double * 2)]
+                ("constant_sketch", c_double * 2),
+                ("source", POINTER(Source)), ("n_sources", c_uint32),
+                ("source_stride", c_uint32)]
 
 
 class Memory(Structure):

@@ -17,7 +17,7 @@ from ._client.client import Client, Entry
 from ._error import PACKAGE, Error, get_gpu_advice
 from ._host.findings import tell_versions
 from ._interface import Grouped, Run
-from ._script import digest_code, mentions_rank
+from ._script import digest_code, digest_sources, mentions_rank
 
 _T = TypeVar("_T")
 
@@ -130,12 +130,14 @@ def connect(entries: Sequence[Entry], epochs: int | None,
         start["epochs"] = positive("epochs", epochs)
     if _client and has_left_training():
         # The progress counts the samples of all trainings, so its end is not
-        # known. A module that only the lead has imported is no difference.
-        start.update(epochs=0, code=_client.start.code)
+        # known. A file that was edited since it was loaded is no difference.
+        start.update(epochs=0, code=_client.start.code,
+                     sources=_client.described["sources"])
         _client.open(entries, **start)
     else:
         tell_versions()
-        _client = Client(entries, code=digest_code(), **start)
+        _client = Client(entries, code=digest_code(), sources=digest_sources(),
+                         **start)
     return _client
 
 

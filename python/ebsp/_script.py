@@ -109,15 +109,20 @@ def name_place(stack: Iterable[tuple[FrameType, int]]) -> str:
     return f"{os.path.basename(frame.f_code.co_filename)}:{line}"
 
 
+def walk_callers() -> Iterator[tuple[FrameType, int]]:
+    """The frames and their lines, from the caller outwards."""
+    return traceback.walk_stack(sys._getframe(1))
+
+
 def name_line() -> str:
     """The line that has led to this call."""
-    return name_place(traceback.walk_stack(sys._getframe()))
+    return name_place(walk_callers())
 
 
 def find_site() -> Site:
     """Stands for the lines of the script that have led to this call."""
     return tuple((id(frame.f_code), line)
-                 for frame, line in traceback.walk_stack(sys._getframe())
+                 for frame, line in walk_callers()
                  if not is_library(frame))
 
 
@@ -196,8 +201,9 @@ def find_division(caller: FrameType, is_by_samples: bool) -> str | None:
     return f"{file}:{number}: {text}" if text else None
 
 
-def list_files() -> Iterator[str]:
-    """The script, and the modules that it has imported from its own folder."""
+def _list_modules() -> Iterator[tuple[str, str, list[str]]]:
+    """The script, and the imported modules that its folder has, too. Each has
+    its name, the file that was loaded, and its files in that folder."""
     # Some modules import others when they are asked for an attribute.
     files = {name: vars(module).get("__file__")
              for name, module in sys.modules.copy().items()
@@ -205,18 +211,23 @@ def list_files() -> Iterator[str]:
     script = files.pop("__main__", None)
     if not script:
         return
-    yield script
+    yield "__main__", script, [script]
     # Under `python -m` the script's folder is the current one.
     roots = os.getcwd(), os.path.dirname(os.path.realpath(script))
     # Most modules are far from these folders, and need no closer look.
     near = {x.partition(".")[0] for root in roots for x in _list_folder(root)}
     near.difference_update(LIBRARIES)
     for name in sorted(x for x in files if x.partition(".")[0] in near):
-        file, stem = files[name], name.replace(".", os.sep)
-        if file and any(_is_copy(str(file), os.path.join(root, stem + end))
-                        for root in roots
-                        for end in (".py", os.sep + "__init__.py")):
-            yield file
+        paths = (os.path.join(root, name.replace(".", os.sep) + end)
+                 for root in roots for end in (".py", os.sep + "__init__.py"))
+        if files[name] and (own := list(filter(os.path.exists, paths))):
+            yield name, str(files[name]), own
+
+
+def list_files() -> Iterator[str]:
+    """The script, and the modules that it has imported from its own folder."""
+    return (file for _, file, own in _list_modules()
+            if any(_is_copy(file, x) for x in own))
 
 
 def _list_folder(folder: str) -> list[str]:
@@ -233,14 +244,28 @@ def _is_copy(file: str, original: str) -> bool:
     return False
 
 
+def _read_source(file: str) -> bytes:
+    return _locations.strip_source(file, Path(file).read_bytes())
+
+
 def digest_code() -> int:
-    """A hash of the script's own source files; 0 if it is unknown."""
+    """One hash of the script's own source files, as older checkpoints have it;
+    0 if it is unknown."""
     try:
-        texts = [_locations.strip_source(file, Path(file).read_bytes())
-                 for file in list_files()]
+        texts = list(map(_read_source, list_files()))
     except OSError:
         return 0
     return digest(texts) if texts else 0
+
+
+def digest_sources() -> list[tuple[int, int]]:
+    """The hashes of the name and of the text of each module. One that is
+    loaded in place of the folder's counts, too."""
+    found = []
+    for name, file, _ in _list_modules():
+        with contextlib.suppress(OSError):
+            found.append((digest([name]), digest([_read_source(file)])))
+    return found
 
 
 def _names_rank_function(nodes: list[ast.AST]) -> bool:

@@ -48,6 +48,28 @@ check_tensors(const struct ebsp_start *s)
     return EBSP_OK;
 }
 
+static uint32_t
+count_sources(const struct ebsp_start *s)
+{
+    return s->struct_size >= SIZE_UP_TO(ebsp_start, source_stride)
+               ? s->n_sources
+               : 0;
+}
+
+static int32_t
+check_sources(const struct ebsp_start *s)
+{
+    if (count_sources(s) == 0)
+        return EBSP_OK;
+    if (!s->source || s->n_sources > EBSP_MAX_SOURCES)
+        return client_fail("%" PRIu32
+                           " sources, expected a pointer to at most %d",
+                           s->n_sources, EBSP_MAX_SOURCES);
+    return s->source_stride < sizeof(struct packet_source)
+               ? client_fail("source_stride is not that of struct ebsp_source")
+               : EBSP_OK;
+}
+
 /* Any user can bind an abstract name that has become free. */
 static int32_t
 connect_to(struct ebsp_run *run, const char *name)
@@ -106,6 +128,17 @@ send_tensor(struct ebsp_run *run, const struct ebsp_start *s, uint64_t i)
 }
 
 static int32_t
+send_open(struct ebsp_run *run, const struct ebsp_start *s)
+{
+    const size_t size = sizeof(struct packet_source), n = count_sources(s);
+
+    for (size_t i = 0; i < n; i++)
+        memcpy(run->scratch + i * size,
+               (const char *)s->source + i * s->source_stride, size);
+    return client_send(run, &run->start.head, run->scratch, n * size);
+}
+
+static int32_t
 send_start(struct ebsp_run *run, const struct ebsp_start *s)
 {
     int32_t r;
@@ -142,7 +175,7 @@ send_start(struct ebsp_run *run, const struct ebsp_start *s)
     run->offset = calloc(s->n_tensors, sizeof *run->offset);
     if (!run->offset || !run->narrow_offset)
         return client_fail("out of memory");
-    r = client_send(run, &run->start.head, NULL, 0);
+    r = send_open(run, s);
     for (uint64_t i = 0; r == EBSP_OK && i < s->n_tensors; i++)
         r = send_tensor(run, s, i);
     return r == EBSP_LOST ? EBSP_OK : r; /* a refusal may wait to be read */
@@ -200,7 +233,7 @@ ebsp_open(struct ebsp_run **run, const struct ebsp_start *start,
     if (client_check_size(start, "ebsp_start", SIZE_UP_TO(ebsp_start, data)) ||
         client_check_size(memory, "ebsp_memory",
                           SIZE_UP_TO(ebsp_memory, seed)) ||
-        check_tensors(start))
+        check_tensors(start) || check_sources(start))
         return EBSP_FAILED;
     fresh = calloc(1, sizeof *fresh);
     if (!fresh)

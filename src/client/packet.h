@@ -103,7 +103,12 @@ struct packet_head {
 
 #define PACKET_SKETCH_SIZE 16
 
-/* As in struct ebsp_start.  Every major version begins with head and major. */
+struct packet_source {
+    uint64_t name, content;
+};
+
+/* As in struct ebsp_start.  Every major version begins with head and major.
+ * Then struct packet_source[]. */
 struct packet_open {
     struct packet_head head;
     uint32_t major, minor;

@@ -82,6 +82,17 @@ def test_a_module_of_the_folder_may_be_installed_elsewhere(
     assert found[0] == found[1] != found[2]
 
 
+def test_each_module_has_a_hash_of_the_file_that_was_loaded(
+        digest_main, tmp_path, monkeypatch):
+    digest_main("fit", "import own")
+    found = [dict(_script.digest_sources())]
+    for folder, text in (".", "x = 1"), ("site", "x = 1"), ("old", "x = 0"):
+        add_module(monkeypatch, "own", tmp_path / folder / "own.py", text)
+        found.append(dict(_script.digest_sources()))
+    assert found[0].items() < found[1].items() == found[2].items()
+    assert found[3] != found[1] and found[3].keys() == found[1].keys()
+
+
 def test_a_run_of_an_earlier_release_keeps_its_hashes(monkeypatch):
     monkeypatch.setenv("EBSP_COMPARES_FOLDERS", "1")
     assert _locations.strip(["/a/1.jpg"]) == ["/a/1.jpg"]

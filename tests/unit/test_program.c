@@ -255,6 +255,33 @@ test_most_floats(void)
     ok(!fits_with_scalar(most), "a scalar beyond a full frame is refused");
 }
 
+static bool
+has_other_code(const char *sources, const char *known_sources)
+{
+    struct program_model m = {.code = 1,
+                              .sources = json_loads(sources, 0, NULL)};
+    struct program_model known = {
+        .code = 2, .sources = json_loads(known_sources, 0, NULL)};
+    bool has_other = program_model_has_other_code(&m, &known);
+
+    program_model_release(&m);
+    program_model_release(&known);
+    return has_other;
+}
+
+static void
+test_sources(void)
+{
+    const char *two = "{\"a\": \"1\", \"b\": \"2\"}";
+
+    ok(!has_other_code("{\"a\": \"1\", \"c\": \"3\"}", two),
+       "files that only one program has loaded are no difference");
+    ok(has_other_code("{\"b\": \"3\"}", two),
+       "another text of a common one is");
+    ok(has_other_code(two, ""),
+       "an older checkpoint is compared by its one hash");
+}
+
 int
 main(void)
 {
@@ -265,5 +292,6 @@ main(void)
     test_small_socket();
     test_many_values();
     test_most_floats();
+    test_sources();
     return done();
 }

@@ -61,14 +61,17 @@ class Client:
         self.open(entries, **start)
 
     def open(self, entries: Sequence[Entry], flags: int = 0,
-             **start: Any) -> None:
+             sources: Sequence[tuple[int, int]] = (), **start: Any) -> None:
         """`start` has fields of struct ebsp_start. A further call needs a
         result with RESULT_AGAIN, and frees the vectors of the one before."""
-        n, self.described = len(entries), start
+        n, self.described = len(entries), {**start, "sources": sources}
+        files = [_abi.Source(*x) for x in sources[:_abi.MAX_SOURCES]]
         self.start = _abi.Start(
             sizeof(_abi.Start), sizeof(_abi.Tensor),
             (_abi.Tensor * n)(*map(Entry.to_struct, entries)), n,
             flags=flags | _abi.START_MOVING_SUMS | _abi.START_RESCUES,
+            source=(_abi.Source * len(files))(*files), n_sources=len(files),
+            source_stride=sizeof(_abi.Source),
             precision=(c_uint8 * n)(*(x.precision for x in entries)), **start)
         self.memory = _abi.Memory(sizeof(_abi.Memory))
         while self.pinned:

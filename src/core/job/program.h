@@ -15,6 +15,7 @@ struct job;
 
 #define PROGRAM_MAX_GROUPS  1024
 #define PROGRAM_SKETCH_SIZE 16
+#define PROGRAM_MAX_SOURCES 4096
 /* job.epochs of a program that does not tell its own. */
 #define PROGRAM_ENDLESS (1u << 24)
 
@@ -61,6 +62,8 @@ struct program_model {
     double sketch[PROGRAM_SKETCH_SIZE]; /* of some samples */
     uint64_t constant_types;            /* a hash; 0: unknown */
     double constant_sketch[2];
+    /* The hash of each source file by that of its name; NULL: unknown. */
+    json_t *sources;
     enum program_optimizer optimizer;
     uint32_t n_groups;
     uint32_t batch,
@@ -113,6 +116,9 @@ bool program_model_has_other_samples(const struct program_model *m,
                                      const struct program_model *known);
 bool program_model_has_other_code(const struct program_model *m,
                                   const struct program_model *known);
+/* Adds the files that only `from` has loaded, also to the document of `to`. */
+void program_model_add_sources(const struct program_model *to,
+                               const struct program_model *from);
 
 /* ---- program.c ----------------------------------------------------------- */
 

@@ -13,6 +13,7 @@
 #include <string.h>
 
 #define MAX_FLOATS       ((uint64_t)1 << 34)
+#define HASH_DIGITS      16
 #define SKETCH_TOLERANCE 0.01 /* as ebsp/client.h promises */
 
 const char *const program_optimizer_names[] = {"own", "sgd", "adam", "adamw",
@@ -47,14 +48,29 @@ read_sketch(const struct jcur *loop, const char *key, double *to, size_t cap,
 }
 
 static int
+read_sources(struct program_model *m, const struct jcur *loop, struct err *err)
+{
+    struct jcur sources = jcur_key(loop, "sources");
+
+    if (sources.v && (!json_is_object(sources.v) ||
+                      json_object_size(sources.v) > PROGRAM_MAX_SOURCES))
+        return jcur_fail(&sources, err, "expected an object of at most %d keys",
+                         PROGRAM_MAX_SOURCES);
+    m->sources = json_incref(sources.v);
+    return 0;
+}
+
+static int
 read_loop(struct program_model *m, const struct jcur *loop, struct err *err)
 {
-    static const char *const known[] = {
-        "batches",        "samples",         "epochs",
-        "optimizer",      "groups",          "constants",
-        "data",           "batch",           "least",
-        "code",           "sketch",          "whole_steps",
-        "constant_types", "constant_sketch", NULL};
+    static const char *const known[] = {"batches",        "samples",
+                                        "epochs",         "optimizer",
+                                        "groups",         "constants",
+                                        "data",           "batch",
+                                        "least",          "code",
+                                        "sketch",         "whole_steps",
+                                        "constant_types", "constant_sketch",
+                                        "sources",        NULL};
     int64_t batches = 0, samples = 0, epochs = 0, groups = 0;
     int64_t batch = 0, least = 1;
     int kind = PROGRAM_OWN;
@@ -74,6 +90,7 @@ read_loop(struct program_model *m, const struct jcur *loop, struct err *err)
         jcur_bool_or(loop, "whole_steps", &m->has_whole_steps, err) != 0 ||
         read_hash(loop, "constants", &m->constants, err) != 0 ||
         read_hash(loop, "code", &m->code, err) != 0 ||
+        read_sources(m, loop, err) != 0 ||
         read_sketch(loop, "sketch", m->sketch, ARRAY_LEN(m->sketch), err) !=
             0 ||
         read_hash(loop, "constant_types", &m->constant_types, err) != 0 ||
@@ -193,6 +210,7 @@ void
 program_model_release(struct program_model *m)
 {
     mem_free(m->t.seg);
+    json_decref(m->sources);
     *m = (struct program_model){0};
 }
 
@@ -317,5 +335,35 @@ bool
 program_model_has_other_code(const struct program_model *m,
                              const struct program_model *known)
 {
-    return is_other(m->code, known->code);
+    const char *name;
+    json_t *content;
+
+    if (!m->sources || !known->sources)
+        return is_other(m->code, known->code);
+    json_object_foreach(m->sources, name, content)
+    {
+        const json_t *other = json_object_get(known->sources, name);
+
+        if (other && !json_equal(content, other))
+            return true;
+    }
+    return false;
+}
+
+void
+program_model_add_sources(const struct program_model *to,
+                          const struct program_model *from)
+{
+    const char *name;
+    json_t *content;
+
+    json_object_foreach(from->sources, name, content)
+    {
+        if (to->sources &&
+            json_object_size(to->sources) < PROGRAM_MAX_SOURCES &&
+            !json_object_get(to->sources, name) &&
+            strlen(name) == HASH_DIGITS &&
+            json_string_length(content) == HASH_DIGITS)
+            (void)json_object_set(to->sources, name, content);
+    }
 }

@@ -173,7 +173,8 @@ program_compare_model(struct worker_slot *w, const struct jcur *root,
         str_printf(owner, sizeof owner, "worker %u", co->program->owner);
     else /* a resumed run may have become longer */
         m.epochs = known->epochs;
-    w->program->has_same_code = m.code != 0 && m.code == known->code;
+    w->program->has_same_code = m.code != 0 && known->code != 0 &&
+                                !program_model_has_other_code(&m, known);
     if (r == 0 && program_model_compare(&m, known, owner, err) != 0)
         r = co->program->dealer.queue ? -1 : advise_on_resume(err);
     /* Samples that have differed from the start may do so on purpose. */
@@ -194,6 +195,12 @@ program_compare_model(struct worker_slot *w, const struct jcur *root,
         w->program->has_other_script = true;
         warn_of_code(w, owner);
     }
+    /* Later programs are compared with all files that the run has seen.  The
+     * first model of a resumed run takes the place of the known one. */
+    if (r == 0 && co->program->dealer.queue)
+        program_model_add_sources(known, &m);
+    else if (r == 0)
+        program_model_add_sources(&m, known);
     program_model_release(&m);
     return r;
 }

@@ -26,6 +26,7 @@ static_assert(PACKET_MAX_GROUPS == PROGRAM_MAX_GROUPS, "a PUSH has to fit");
 static_assert(PACKET_MAX_MEMBERS == WIRE_MAX_MEMBERS, "a RESULT has to fit");
 static_assert(PACKET_MAX_TENSORS == WIRE_MAX_TENSORS, "a RESULT has to fit");
 static_assert(PACKET_SKETCH_SIZE == PROGRAM_SKETCH_SIZE, "it is passed on");
+static_assert(EBSP_MAX_SOURCES == PROGRAM_MAX_SOURCES, "they are passed on");
 
 static int
 fail_malformed(struct err *err)
@@ -91,6 +92,31 @@ add_inputs(struct model_in *m, const struct packet_open *p, struct err *err)
     return 0;
 }
 
+static int
+add_sources(struct model_in *m, struct packet_arrays in, struct err *err)
+{
+    struct packet_source s;
+    size_t n = in.n / sizeof s;
+    json_t *sources;
+
+    if (n == 0)
+        return 0;
+    if (n > PROGRAM_MAX_SOURCES)
+        return fail_malformed(err);
+    sources = json_object();
+    if (json_object_set_new(json_object_get(m->v, "loop"), "sources", sources))
+        return err_nomem(err);
+    for (size_t i = 0; i < n; i++) {
+        char name[20];
+
+        memcpy(&s, in.bytes + i * sizeof s, sizeof s);
+        str_printf(name, sizeof name, "%016" PRIx64, s.name);
+        if (add_hash(sources, name, s.content) != 0)
+            return err_nomem(err);
+    }
+    return 0;
+}
+
 /* A library before this version ignores `offset` in a RESULT, and would read a
  * stale sum. */
 #define MINOR_WITH_OFFSET 4
@@ -100,8 +126,8 @@ read_open(struct model_in *m, const void *bytes, size_t n, struct err *err)
 {
     char constants[20], data[20];
     struct packet_open p;
+    struct packet_arrays sources = packet_read(&p, sizeof p, bytes, n);
 
-    (void)packet_read(&p, sizeof p, bytes, n);
     if (p.major != EBSP_CLIENT_ABI_MAJOR)
         return err_set(
             err, ERR_CONFIG,
@@ -141,7 +167,7 @@ read_open(struct model_in *m, const void *bytes, size_t n, struct err *err)
         model_in_clear(m);
         return err_nomem(err);
     }
-    if (add_inputs(m, &p, err) != 0)
+    if (add_inputs(m, &p, err) != 0 || add_sources(m, sources, err) != 0)
         return -1;
     if (m->is_lockstep)
         return add_lockstep(m, &p, err);
