@@ -266,6 +266,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_patch/loops.py \
 	python/ebsp/_patch/losses.py \
 	python/ebsp/_patch/names.py \
+	python/ebsp/_patch/places.py \
 	python/ebsp/_patch/python.py \
 	python/ebsp/_patch/pytorch.py \
 	python/ebsp/_patch/safetensors.py \

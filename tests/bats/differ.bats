@@ -136,3 +136,32 @@ from_far() {
     ends_with 0
     run ! grep -e module -e samples.differ log
 }
+
+# bats test_tags=extra
+@test "a module that only some workers import is compared among these" {
+    scripts
+    touch late.py
+    sed -i 's/^import ebsp$/&\nif os.getenv("LATE"): import late/' line.py far/line.py
+    expect 0 run -r run -n 1 -p balance --env LATE=1 -- "$python" line.py
+    sed -i 's/"LATE=1"/"LATE="/' run/job.json
+    expect 0 run --resume run
+    [[ $stderr != *differs* ]]
+    sed -i 's/"LATE="/"LATE=1"/' run/job.json
+    echo '# edited' >late.py
+    expect 0 run --resume run
+    stderr_has "differs from that of the checkpoint"
+}
+
+places_of_warnings() { grep -ho '[a-z_]*\.py:[0-9]*: [A-Za-z]*Warning' "$@" | sort -u; }
+
+@test "a module that only fills a cache is no difference, and warnings keep their places" {
+    need_newest_python
+    cp "$programs/imports_only_for_cache.py" train.py
+    echo 'import torch; make = lambda: torch.arange(512.).sin().view(64, 8)' >make_features.py
+    "$python" train.py 2 2>alone
+    rm features.pt
+    expect 0 run -r run -n 2 -- "$python" train.py 2
+    [[ $stderr != *differs* && $output != *"another script"* ]]
+    [ "$(places_of_warnings alone | wc -l)" -ge 4 ]
+    diff <(places_of_warnings alone) <(places_of_warnings run/log)
+}

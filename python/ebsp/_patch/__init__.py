@@ -17,6 +17,7 @@ the package uses only public interfaces.
     turns.py        main_process_first and its like
     environ.py      the lookup in os.environ
     python.py       the heap, variables, and wrappers of built-in functions
+    places.py       the places that warnings name, without our wrappers
     names.py        the tested versions, and the check of names
     signatures.py   the check of arguments, and the passing on of new ones
     accelerate.py   the Accelerator, and what it has prepared

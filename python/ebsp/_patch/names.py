@@ -14,7 +14,7 @@ from typing import Any, Callable, Iterable, Iterator, NamedTuple
 
 from .. import _versions
 from .._error import Error
-from . import signatures
+from . import places, signatures
 
 # The name of each library and its tested versions, by its module. The newest
 # version comes last.
@@ -200,6 +200,7 @@ def assign(owner: Any, name: str, value: object) -> None:
         else:
             setattr(owner, name, before)
 
+    places.correct_warnings()
     setattr(owner, name, value)
     on_undo(restore)
 
