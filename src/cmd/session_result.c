@@ -243,23 +243,51 @@ has_checkpoint(const char *run)
     return r != 0 || n > 0;
 }
 
-/* Such a worker may have come too late, as after a download that has failed. */
+/* The work of the workers, which covers only the last session. */
+struct work {
+    double samples, most_iterations;
+};
+
 static void
-print_idle(const json_t *workers)
+print_idle(const json_t *summary, const json_t *w, const struct work *all)
 {
-    char host[STR_SHOWN];
-    double samples = 0;
-    const json_t *w;
+    double samples = json_get_number(w, "samples");
+    bool is_resumed = json_is_true(json_object_get(summary, "resumed"));
+    const char *why = json_get_text(w, "left_out");
+    char host[STR_SHOWN], shown[STR_SHOWN], what[64] = "no sample";
+
+    if (samples > 0 &&
+        (!*why || json_get_number(w, "iterations") >= all->most_iterations / 2))
+        return;
+    if (is_resumed && !*why)
+        return;
+    if (samples > 0)
+        str_printf(what, sizeof what, "only %.2g%% of the samples",
+                   100 * samples / all->samples);
+    if (!*why && json_get_number(w, "present_seconds") == 0 &&
+        json_get_number(summary, "workers_lost") == 0)
+        why = "the training was over before it could take part";
+    printf("worker %.0f (%s) has computed %s%s%s%s\n",
+           json_get_number(w, "rank"), str_show(host, json_get_text(w, "host")),
+           what, is_resumed ? " since the resume" : "",
+           *why ? ", because " : "", str_show(shown, why));
+}
+
+static void
+print_all_idle(const json_t *summary)
+{
+    const json_t *workers = json_object_get(summary, "per_worker"), *w;
+    struct work all = {0};
     size_t i;
 
-    json_array_foreach(workers, i, w) samples += json_get_number(w, "samples");
     json_array_foreach(workers, i, w)
     {
-        if (samples > 0 && json_get_number(w, "samples") == 0)
-            printf("worker %.0f (%s) has computed no sample\n",
-                   json_get_number(w, "rank"),
-                   str_show(host, json_get_text(w, "host")));
+        all.samples += json_get_number(w, "samples");
+        all.most_iterations =
+            fmax(all.most_iterations, json_get_number(w, "iterations"));
     }
+    for (i = 0; all.samples > 0 && i < json_array_size(workers); i++)
+        print_idle(summary, json_array_get(workers, i), &all);
 }
 
 static void
@@ -301,9 +329,8 @@ print(const struct train *t, const char *run, const struct json_doc *doc,
     else if (lost > 1) /* it may have been the same rank each time */
         printf("%.0f times a worker was lost or could not start, see %s/log\n",
                lost, str_show(shown, run));
-    if (job_is_program(&t->job) &&
-        !json_is_true(json_object_get(summary, "resumed")))
-        print_idle(json_object_get(summary, "per_worker"));
+    if (job_is_program(&t->job))
+        print_all_idle(summary);
     for (unsigned i = 0; i < gain.n; i++)
         printf("%s\n", gain.line[i]);
     if (isfinite(split))

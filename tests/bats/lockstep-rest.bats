@@ -53,6 +53,15 @@ last_pusher() { jq -s 'map(select(.event == "push"))[-1].rank' run/events.jsonl;
     [ -n "$(find run -name program.safetensors)" ]
 }
 
+@test "the last lines say that steps are too short to share, unless the worker is slow" {
+    script_lockstep_times 0+0.01 250+0.01
+    passes 2 "resting.py --steps 40" -p "${lead_rests/who=0/who=1}"
+    json_true run/summary.json '.per_worker[1].left_out == "it has not made the run faster"'
+    script_lockstep_times 1+0.01 1+0.01
+    passes 2 "resting.py --steps 40" -p "${lead_rests/who=0/who=1}"
+    stdout_has "of the samples, because steps of 1.08 ms are too short to share"
+}
+
 # bats test_tags=extra
 @test "a resting worker outlives the only working one, and has not failed" {
     expect 0 run -r run -n 2 -p "${lead_rests/who=0/who=1}" --on-worker-loss drop \

@@ -204,7 +204,7 @@ test_accumulation(void)
 
     r = accumulating(1, false);
     make_steps(&r, 10, 0, 14);
-    expect(&r, 0, 14, 1e-6, "the fastest has had no sample");
+    expect(&r, 1, 35, 1e-6, "a worker without a sample is no standard");
 
     r = accumulating(4, true);
     r.exchange_s = 0.25;

@@ -163,6 +163,8 @@ struct worker_slot {
         int64_t since_ns;
         char why[WIRE_TEXT_CAP]; /* it has left */
     } deferred;
+    /* Why it has rested, as a clause that can follow "because"; or empty. */
+    char left_out[WIRE_TEXT_CAP];
     bool sent_error;    /* it has sent ERROR with the reason of its failure */
     bool is_hopeless;   /* it has said that another process would fail alike */
     bool is_too_far;    /* or that the run has gone back to before its place */

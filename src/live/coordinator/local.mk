@@ -91,6 +91,7 @@ libebsp_a_SOURCES += \
 	src/live/coordinator/lockstep/reports/gain.c \
 	src/live/coordinator/lockstep/reports/needs.c \
 	src/live/coordinator/lockstep/reports/reports.h \
+	src/live/coordinator/lockstep/reports/rests.c \
 	src/live/coordinator/lockstep/reports/verdict.c \
 	src/live/coordinator/lockstep/state/blobs.c \
 	src/live/coordinator/lockstep/state/offers.c \

@@ -205,7 +205,8 @@ worker_json(const struct worker_slot *w)
             clock_seconds(t->push_hidden_ns), "pull_hidden",
             clock_seconds(t->pull_hidden_ns));
     return json_pack(
-        "{s:I, s:s, s:I, s:I, s:o, s:f, s:f, s:I, s:I, s:i, s:i, s:i, s:o*}",
+        "{s:I, s:s, s:I, s:I, s:o, s:f, s:f, s:I, s:I, s:i, s:i, s:i, s:o*, "
+        "s:o*}",
         "rank", (json_int_t)w->rank, "host", w->hostname, "iterations",
         (json_int_t)w->sums.iterations, "samples", (json_int_t)w->sums.samples,
         "seconds", sec ? sec : json_null(), "setup_seconds",
@@ -216,7 +217,8 @@ worker_json(const struct worker_slot *w)
         (json_int_t)(w->sums.bytes_pulled - w->sums.bytes_probed), "restarts",
         (int)w->restarts, "rejoins", (int)w->rejoins, "bad_pushes",
         (int)w->trust.bad_pushes, "suspicion",
-        isnan(suspicion) ? NULL : json_real(suspicion));
+        isnan(suspicion) ? NULL : json_real(suspicion), "left_out",
+        *w->left_out ? json_text(w->left_out) : NULL);
 }
 
 /* The share of their own time in which the workers did nothing but transfer. */

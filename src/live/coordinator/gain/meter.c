@@ -20,6 +20,7 @@ struct gain_worker {
     struct alone_sums planned; /* a size is the work of a step */
     double samples;            /* of all members, in its timed steps */
     double own_samples;        /* its part of these */
+    bool has_counted;          /* it has had samples, in any step */
     double shared_s; /* in passes that have counted beside those of others */
     double away_s;   /* of the evaluations that it has timed for all */
 
@@ -131,6 +132,7 @@ gain_meter_add(struct gain_meter *m, const struct gain_part *p)
         m->lost_s[GAIN_UNUSED] += p->train_s;
     } else {
         m->train_s += p->train_s;
+        w->has_counted = true;
         w->shared_s += p->samples < m->step.samples ? p->train_s : 0;
     }
     w->new_away_s = p->away_s * p->slowness;
@@ -192,12 +194,13 @@ add_times(struct alone_time x, struct alone_time y)
                                                                  : y.is_bound};
 }
 
+/* A worker that has only made dummy passes is no standard for the run. */
 static struct pace
 get_pace(const struct gain_worker *w)
 {
     struct alone_time t;
 
-    if (!w || w->samples == 0)
+    if (!w || w->samples == 0 || !w->has_counted)
         return (struct pace){0};
     t = add_times(alone_estimate(&w->cut, INFINITY),
                   alone_estimate(&w->whole, OPTIMIZER_PASSES));

@@ -103,6 +103,8 @@ struct slot_lockstep {
         bool may_lead_late;   /* it is a newcomer only because it was late */
         bool is_leaving;      /* it is removed when its state is safe */
         uint64_t n_failed_saves; /* of the run, when that was asked for */
+        bool rests_by_choice;    /* of the policy, in its last rest */
+        double least_pass_s; /* its shortest part of a step; 0: it had none */
     } rank;
 };
 

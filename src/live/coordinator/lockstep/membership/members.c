@@ -124,22 +124,28 @@ get_first_rest(const struct worker_slot *w)
                          (double)FIRST_REST_NS);
 }
 
+/* Notes the cause, and returns its words. */
 static const char *
-explain_rest(const struct worker_slot *w, char *to, size_t cap)
+explain_rest(struct worker_slot *w, char *to, size_t cap)
 {
     const struct run_lockstep *l = w->coordinator->lockstep;
     uint32_t most = w->lockstep->rank.most;
     char link[64];
 
-    if (l->is_whole && most > 0 && most < l->total)
+    if (l->is_whole && most > 0 && most < l->total) {
+        lockstep_note_rest(w, "it has no room for a whole mini-batch");
         return "has no room for a whole mini-batch";
+    }
     if ((routes_blame_link(w, link, sizeof link) ||
          admission_blame_link(w, link)) &&
         str_printf(to, cap,
                    "does not seem to make the run faster over its link (%s), "
                    "but might with -p auto or with more samples in a step",
-                   link))
+                   link)) {
+        lockstep_note_rest(w, REST_FOR_LINK);
         return to;
+    }
+    lockstep_note_rest(w, NULL);
     if (l->has_accumulated)
         return "does not seem to make the run faster";
     if (l->is_whole)

@@ -30,6 +30,7 @@ let_go(struct worker_slot *w, const char *why)
              w->coordinator->lockstep->stop.asked_ns
                  ? ""
                  : ": it rests, and is tried again later");
+    lockstep_note_rest(w, why);
     admission_put_off(w);
     windows_lose(w);
     lockstep_dismiss(w, MEMBER_REFUSED, "it rests");

@@ -104,6 +104,15 @@ script_part(const struct worker_slot *w, const struct gain_step *step,
 }
 
 static void
+note_pass(struct worker_slot *w, double train_s)
+{
+    double *least_s = &w->lockstep->rank.least_pass_s;
+
+    if (train_s > 0 && (*least_s == 0 || train_s < *least_s))
+        *least_s = train_s;
+}
+
+static void
 count_step(struct coordinator *co, int64_t now_ns)
 {
     struct run_lockstep *l = co->lockstep;
@@ -119,6 +128,7 @@ count_step(struct coordinator *co, int64_t now_ns)
             continue;
         part = describe_part(w, since_ns, now_ns);
         script_part(w, &step, &part);
+        note_pass(w, part.train_s);
         w->lockstep->behind_ns = w->lockstep->silent_ns = 0;
         if (gain_meter_add(&l->gain.meter, &part) != 0)
             log_warn(co->c.log, "run", "no memory to estimate the gain");

@@ -3,6 +3,7 @@
  *   advice.c   what the user could change in the script
  *   verdict.c  whether the run trains what its script trains alone
  *   needs.c    the main memory that lockstep adds
+ *   rests.c    why workers have rested
  *   gain.c     what the run gains over its fastest worker alone */
 #ifndef EBSP_LIVE_COORDINATOR_LOCKSTEP_REPORTS_REPORTS_H
 #define EBSP_LIVE_COORDINATOR_LOCKSTEP_REPORTS_REPORTS_H
@@ -23,6 +24,13 @@ void lockstep_judge_report(struct coordinator *co, const struct msg_report *m);
 void lockstep_judge_step(struct coordinator *co);
 /* Completes the verdict and the gain at the end of the training. */
 void lockstep_conclude(struct coordinator *co);
+
+/* rests.c */
+#define REST_FOR_LINK "its link is too slow"
+/* `why` can follow "because".  NULL: the policy has chosen this rest. */
+void lockstep_note_rest(struct worker_slot *w, const char *why);
+/* Explains the policy's choices, by the steps at the end of the training. */
+void lockstep_explain_rests(struct coordinator *co);
 
 /* needs.c */
 /* The size of the lead's state with its values, as far as it is known. */

@@ -110,5 +110,6 @@ lockstep_conclude(struct coordinator *co)
                         ? "nothing was trained"
                         : "no program has examined its loss");
     lockstep_log_gain(co);
+    lockstep_explain_rests(co);
     routes_conclude(co);
 }
