@@ -1,8 +1,8 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: Apache-2.0
 # bats file_tags=live
-# The coordinator stores the journal: THE JOURNAL of ebsp-client(3).
-# shellcheck disable=SC2154 # the variables of the files that are loaded
+# The coordinator stores the journal: "The journal" in ebsp-client(3).
+# shellcheck disable=SC2034,SC2154 # the variables of the files that are loaded
 load ebsp
 load program
 load python
