@@ -195,6 +195,7 @@ loses() {
 
 # bats test_tags=extra,torches
 @test "a resumed loop ends at its own count, and splits its calls again" {
+    verdict='no difference found$'
     resumes counted
     grep "split calls had about" log
 }
