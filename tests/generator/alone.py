@@ -9,11 +9,12 @@ import multiprocessing
 import os
 import runpy
 import sys
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from importlib import import_module
 from pathlib import Path
 from typing import Any, Iterable
 
+from lines import STEP, measure_rounding
 from recipes import Recipe
 from results import Result, read_result
 from template import list_imports
@@ -30,6 +31,8 @@ class Reference:
     result: Result
     rounding: dict[str, float]  # the gap that rounding makes in each file
     steps: int  # in its first training
+    # The gap that rounding makes in each kind of line.
+    line_rounding: dict[str, float] = field(default_factory=dict)
 
 
 def import_libraries(recipes: Iterable[Recipe]) -> None:
@@ -51,6 +54,7 @@ def _execute(folder: Path, error: float) -> None:
 
     def before_step(optimizer: Any, *_: Any) -> None:
         stepped.append(optimizer)
+        print(STEP)
         if optimizer is stepped[0]:
             print(_STEP)
         for group in optimizer.param_groups if error else ():
@@ -91,4 +95,5 @@ def run_alone(recipe: Recipe, folder: Path) -> Reference:
     error = 2.0 ** -int(recipe.template.fill("${bits}"))
     rounded, _ = _run(folder / "rounded", error)
     gaps = {name: result.measure_gap(rounded, name) for name in result.files}
-    return Reference(result, gaps, steps)
+    return Reference(result, gaps, steps,
+                     measure_rounding(result.lines, rounded.lines))

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Holds the verdict of a run against what the script has saved alone.
+"""Holds the verdict of a run against what the script saves and prints alone.
 
 The judge uses nothing of the package. It reads what a user sees.
 """
@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from enum import Enum
 
 from alone import Reference
+from lines import find_difference, read_lines
 from live import Ending
 from recipes import Recipe
 from results import Result
@@ -25,12 +26,13 @@ VERDICTS = (COMPARED, WATCHED, "not checked", "different")
 
 # A run may fail if it says one of these things.
 REMEDIES = (
-    r"(what came before:|that the run has had, or) start a new run",
     r"add up to \d+: add a worker",
     r"accumulate more and smaller mini-batches",
     r"join the DataLoader itself",
     r"range\(ebsp\.epoch\(\)(?!.*append to a log)",
 )
+# This is no remedy for an unchanged loop, which has to resume.
+NEW_RUN = r"(what came before:|that the run has had, or) start a new run"
 
 
 class Outcome(Enum):
@@ -42,12 +44,13 @@ class Outcome(Enum):
     REFUSED = "no result, but a remedy"
     FALSE_COMPARED = f'FALSE "{COMPARED}"'
     FALSE_WATCHED = f'FALSE "{WATCHED}"'
+    SPOILT = "an unchanged loop DIFFERS, and the verdict names no cause"
     NO_RESULT = "NEITHER a result nor a remedy"
     BROKEN = "the script FAILS alone"
 
 
-FAILURES = (Outcome.FALSE_COMPARED, Outcome.FALSE_WATCHED, Outcome.NO_RESULT,
-            Outcome.BROKEN)
+FAILURES = (Outcome.FALSE_COMPARED, Outcome.FALSE_WATCHED, Outcome.SPOILT,
+            Outcome.NO_RESULT, Outcome.BROKEN)
 
 
 @dataclass
@@ -79,14 +82,38 @@ def _find_missing(alone: Result, run: Result) -> str | None:
     return next((x for x in alone.files if not run.files.get(x)), None)
 
 
+def _compare_lines(recipe: Recipe, alone: Reference,
+                   run: Ending) -> str | None:
+    """A resumed trainer goes on where it has stopped. An unchanged loop prints
+    all its lines again."""
+    shown, has_break = run.result.lines, run.has_new_lead
+    if recipe.is_unchanged_loop():
+        shown = read_lines(run.output)
+    elif recipe.has("takeover"):
+        has_break = True
+    tolerances = {kind: MARGIN * x for kind, x in alone.line_rounding.items()}
+    least = MARGIN * max(*alone.rounding.values(), LEAST_ROUNDING)
+    return find_difference(alone.result.lines, shown, tolerances, least,
+                           has_break)
+
+
 def _compare(recipe: Recipe, alone: Reference,
-             run: Result) -> tuple[bool, str]:
+             run: Ending) -> tuple[bool, str]:
     """Returns whether the result is right, and the evidence."""
-    if name := _find_missing(alone.result, run):
+    if name := _find_missing(alone.result, run.result):
         return False, f"{name} is missing or damaged"
     if recipe.has("noise"):
-        return _compare_samples(alone.result, run)
-    return _compare_files(alone, run)
+        return _compare_samples(alone.result, run.result)
+    is_right, evidence = _compare_files(alone, run.result)
+    faults = [f"{name} is {'lacking' if name in alone.result.names else 'new'}"
+              for name in sorted(alone.result.names ^ run.result.names)]
+    if line := _compare_lines(recipe, alone, run):
+        faults.append(line)
+    return is_right and not faults, "; ".join([evidence, *faults])
+
+
+def _must_be_exact(recipe: Recipe) -> bool:
+    return recipe.is_unchanged_loop() and not recipe.has("noise")
 
 
 def _judge_right(recipe: Recipe, verdict: str) -> Outcome:
@@ -97,7 +124,9 @@ def _judge_right(recipe: Recipe, verdict: str) -> Outcome:
 
 def _judge_wrong(recipe: Recipe, verdict: str, lacks_file: bool) -> Outcome:
     claim, _, exceptions = verdict.partition(", apart from ")
-    if not claim.startswith((COMPARED, WATCHED)):
+    is_exact = _must_be_exact(recipe)
+    if claim.startswith("different") or (
+            claim.startswith("not checked") and not is_exact):
         return Outcome.ADMITTED
     # An idiom excuses other weights, but not other samples or a lost file.
     is_lost = lacks_file and not recipe.has("stops")
@@ -106,7 +135,9 @@ def _judge_wrong(recipe: Recipe, verdict: str, lacks_file: bool) -> Outcome:
         return Outcome.ADMITTED
     if claim.startswith(COMPARED):
         return Outcome.FALSE_COMPARED
-    traits = {trait for idiom in idioms for trait in idiom.has}
+    if not claim.startswith(WATCHED):
+        return Outcome.SPOILT
+    traits = {x for idiom in idioms for x in idiom.has if not is_exact}
     if "unseen" in traits or traits >= {"memory", "takeover", "trainer"}:
         return Outcome.UNSEEN_WATCHED
     return Outcome.FALSE_WATCHED
@@ -117,11 +148,12 @@ def judge(recipe: Recipe, alone: Reference, run: Ending) -> Judgement:
     if run.status is None:
         outcome, evidence = Outcome.NO_RESULT, "the run hangs"
     elif run.status or not (verdict.startswith(VERDICTS) and run.result.files):
-        helps = any(re.search(x, run.output) for x in REMEDIES)
+        remedies = REMEDIES if _must_be_exact(recipe) else (*REMEDIES, NEW_RUN)
+        helps = any(re.search(x, run.output) for x in remedies)
         outcome = Outcome.REFUSED if helps else Outcome.NO_RESULT
         evidence, verdict = f"the exit status is {run.status}", ""
     else:
-        is_right, evidence = _compare(recipe, alone, run.result)
+        is_right, evidence = _compare(recipe, alone, run)
         lacks_file = bool(_find_missing(alone.result, run.result))
         outcome = (_judge_right(recipe, verdict) if is_right
                    else _judge_wrong(recipe, verdict, lacks_file))

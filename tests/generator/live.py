@@ -30,6 +30,12 @@ class Ending:
     output: str  # what its last session has printed
     workers: int  # how many have computed samples
     had_fault: bool
+    has_new_lead: bool = False  # or one that the run has started again
+
+
+def _heed_interrupts() -> None:
+    """A shell lets its background jobs ignore them."""
+    signal.signal(signal.SIGINT, signal.SIG_DFL)
 
 
 class _Run:
@@ -65,10 +71,16 @@ class _Run:
         finally:
             self._process.kill()  # the workers end with their coordinator
             self._process.wait()
-        ranks = {x["rank"] for x in self._list_events("push") if x["samples"]}
+        pushes = self._list_events("push")
+        ranks = {x["rank"] for x in pushes if x["samples"]}
+        leads = {x["rank"] for x in pushes if x.get("leads")}
+        lost = {x["rank"] for x in self._list_events("lost")}
         output = self._read("output")
         result = read_result(self._folder, self._read("output.first") + output)
-        return Ending(result, status, output, len(ranks), self._had_fault)
+        has_new_lead = bool(len(leads) > 1 or leads & lost
+                            or "the run goes back by" in output)
+        return Ending(result, status, output, len(ranks), self._had_fault,
+                      has_new_lead)
 
     # ---- the actions that a fault consists of ----
 
@@ -92,8 +104,8 @@ class _Run:
             for x in self._list_workers()
             if x["state"] in ("starting", "reading")))
 
-    def stop(self) -> None:
-        self._process.terminate()
+    def stop(self, name: str) -> None:
+        self._process.send_signal(signal.Signals[name])
         self._process.wait(_LIMIT_SECONDS)
 
     def resume(self) -> None:
@@ -108,7 +120,7 @@ class _Run:
             self._process = subprocess.Popen(
                 [self._build / "ebsp", "run", *arguments], cwd=self._folder,
                 env=self._environment, stdin=subprocess.DEVNULL,
-                stdout=output, stderr=output)
+                stdout=output, stderr=output, preexec_fn=_heed_interrupts)
 
     def _cause(self, fault: str) -> None:
         self._await(lambda: any(self._hold.glob("held.*")))

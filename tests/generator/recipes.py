@@ -54,6 +54,10 @@ class Recipe:
     def has(self, trait: str) -> bool:
         return any(trait in idiom.has for idiom in self.idioms)
 
+    def is_unchanged_loop(self) -> bool:
+        """Such a script repeats its finished steps after --resume."""
+        return self.has("loop") and not self.has("cut")
+
     def is_valid(self) -> bool:
         return all(a.goes_with(b) for a, b in combinations(self.idioms, 2))
 

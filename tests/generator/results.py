@@ -1,26 +1,31 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Reads what a script has saved and which samples it has trained."""
+"""Reads what a script has saved and printed, and which samples it has
+trained."""
 from __future__ import annotations
 
 import json
 import math
 import re
 from collections import Counter
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from importlib import import_module
 from pathlib import Path
 from typing import Any, Iterator
 
+from lines import Line, read_lines
+
 # The module and the function that read each kind of file.
 _READERS = {".pt": ("torch", "load"), ".ckpt": ("torch", "load"),
             ".safetensors": ("safetensors.torch", "load_file"),
-            ".npy": ("numpy", "load")}
+            ".npy": ("numpy", "load"), ".txt": ("numpy", "loadtxt")}
 
 
 @dataclass
 class Result:
     files: dict[str, list[float]]  # the numbers in each saved file
     visits: list[int]  # how often each sample was trained, sorted
+    lines: list[Line] = field(default_factory=list)
+    names: set[str] = field(default_factory=set)  # also of unread files
 
     def measure_gap(self, other: Result, name: str) -> float:
         """Returns the distance of two files, relative to this one's norm."""
@@ -60,7 +65,8 @@ def count_visits(output: str) -> list[int]:
 
 def read_result(folder: Path, output: str) -> Result:
     """Of several folders that are named by the time, the newest counts."""
-    files = {re.sub(r"\d{14}", "DATE", str(path.relative_to(folder))):
-             _read_file(path) for path in sorted(folder.glob("out/**/*"))
+    paths = {re.sub(r"\d{14}", "DATE", str(path.relative_to(folder))): path
+             for path in sorted(folder.glob("out/**/*"))}
+    files = {name: _read_file(path) for name, path in paths.items()
              if path.suffix in _READERS}
-    return Result(files, count_visits(output))
+    return Result(files, count_visits(output), read_lines(output), set(paths))

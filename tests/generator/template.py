@@ -16,7 +16,7 @@ from idioms.idiom import Idiom
 SCRIPT = """\
 $imports
 
-EPOCHS, BATCH, FEATURES, CLASSES = 3, 8, 4, 3
+EPOCHS, BATCH, FEATURES, CLASSES = ${epochs}, 8, 4, 3
 
 ${seeds}
 os.makedirs("out", exist_ok=True)
@@ -27,7 +27,7 @@ def read_rows():
     for i in range(76):
         x = rng.standard_normal((rng.integers(3, 10), FEATURES), "float32")
         label = int(x[:, :CLASSES].sum(0).argmax())
-        if i >= 60:  # the model soon overfits
+        if i >= 66:  # the model soon overfits
             label = i % CLASSES
         rows.append({"id": i, "x": torch.from_numpy(x), "label": label})
     $after_reading
@@ -71,7 +71,10 @@ def compute_loss(model, batch):
     logits = model(x, mask).float()
     loss = criterion(logits, y)
     $terms
-    return loss
+    return ${returned}
+
+def number(x):
+    return ${read}
 
 def evaluate(model):
     model.eval()
@@ -79,18 +82,12 @@ def evaluate(model):
         losses = [F.cross_entropy(model(b["x"], b["mask"]), b["labels"])
                   for b in DataLoader(valid_rows, BATCH, collate_fn=pad)]
     model.train()
-    return torch.stack(losses).mean().item()
+    return number(torch.stack(losses).mean())
 
 def make_optimizer(model, lr):
     ${make_optimizer}
 
-def fit(model, rows, lr=0.1):
-    train_set = ${train_set}
-    $before_fit
-
-    ${fit}
-    $after_fit
-
+${fit_function}
 
 train_rows, valid_rows = read_rows()
 ${main}
@@ -134,6 +131,16 @@ DEFAULTS = Idiom(
     accumulate="1", mixed="no", ebsp_module="torch", hf_scheduler="None",
     lightning_precision="32-true", lightning_loader="loader",
     lightning_optimizers="return optimizer",
+    epochs="3", returned="loss",
+    training="""
+        train_set = ${train_set}
+        $before_fit
+
+        ${fit}
+        $after_fit""",
+    fit_function="""
+        def fit(model, rows, lr=0.1):
+            ${training}""",
     main="""
         model = Net()
         fit(model, train_rows)""",

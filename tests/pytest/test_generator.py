@@ -40,7 +40,7 @@ def test_a_seed_repeats_its_script_in_another_process():
     scripts = [subprocess.check_output(
         [sys.executable, FOLDER / "generate.py", "--print", "0-3", "300"],
         env=dict(os.environ, PYTHONHASHSEED=seed)) for seed in "12"]
-    assert scripts[0] == scripts[1] and scripts[0].count(b"def fit") == 5
+    assert scripts[0] == scripts[1] and scripts[0].count(b"def pad") == 5
 
 
 def test_no_slot_or_trait_is_misspelled(load):
@@ -78,7 +78,7 @@ def judge(load, names, output, saved, visits=(2, 2), status=0):
     ({"schedule": "frames_seen"}, WATCHED, FAR, "UNSEEN_WATCHED"),
     ({"schedule": "frames_seen"}, SAME, FAR, "FALSE_COMPARED"),
     ({"schedule": "frames_seen"}, WATCHED, [], "FALSE_WATCHED"),
-    ({"saving": "averaged"}, WATCHED, FAR, "FALSE_WATCHED"),
+    ({"average": "each_epoch"}, WATCHED, FAR, "FALSE_WATCHED"),
     ({"chance": "dropout"}, SAME, FAR, "RIGHT"),
     ({"chance": "dropout"}, SAME, [], "FALSE_COMPARED")])
 def test_a_verdict_is_held_against_the_files(load, names, output, saved,
@@ -107,3 +107,63 @@ def test_files_are_read_and_a_step_counts_once(load, tmp_path):
     result = load("results").read_result(tmp_path, output)
     assert result.files == {"out/DATE/a.npy": MODEL, "out/DATE/b.npy": []}
     assert result.visits == [1, 1, 2]
+
+
+LOOP = {"line": "no_line"}
+UNCHECKED = "result: not checked"
+
+
+@pytest.mark.parametrize("names, output, outcome", [
+    ({}, UNCHECKED, "ADMITTED"), (LOOP, UNCHECKED, "SPOILT"),
+    (LOOP, DIFFERENT, "ADMITTED"),
+    ({**LOOP, "schedule": "frames_seen"}, WATCHED, "FALSE_WATCHED")])
+def test_an_unchanged_loop_may_differ_only_for_a_cause(load, names, output,
+                                                       outcome):
+    assert judge(load, names, output, FAR) == outcome
+
+
+def test_an_unchanged_loop_has_to_resume(load):
+    output = "undo what came before: start a new run"
+    assert judge(load, {}, output, MODEL, status=1) == "REFUSED"
+    assert judge(load, LOOP, output, MODEL, status=1) == "NO_RESULT"
+
+
+@pytest.mark.parametrize("first, last, left, outcome", [
+    ("> a 1.00\n", "> a 1.00\n> b 2.00\n", "", "RIGHT"),
+    ("> a 1.00\n", "> a 1.70\n> b 2.00\n", "", "FALSE_COMPARED"),
+    ("> a 1.00\n", "> b 2.00\n", "", "FALSE_COMPARED"),
+    ("", "> a 1.00\n> b 2.00\n", "a.earlier", "FALSE_COMPARED")])
+def test_the_last_start_has_the_lines_and_files_of_the_script(
+        load, first, last, left, outcome):
+    recipes, read = load("recipes"), load("lines").read_lines
+    Result, files = load("results").Result, {"a": MODEL}
+    alone = load("alone").Reference(
+        Result(files, [], read("> a 1.00\n> b 2.00\n"), {"a"}), {"a": 0}, 9)
+    run = load("live").Ending(
+        Result(files, [], read(first + last), {"a", *left.split()}), 0,
+        last + SAME, 2, True)
+    recipe = recipes.Recipe(
+        0, {**recipes.PLAINEST, **LOOP, "fault": "interrupted"})
+    assert load("judge").judge(recipe, alone, run).outcome.name == outcome
+
+
+@pytest.mark.parametrize("shown, right_without_break, right_with_break", [
+    ("a1,b2,c3 0.500,d4,e5", True, True),
+    ("a1,b2,c3 0.510,d4,e5", True, True),
+    ("a1,b2,c3 0.512,d4,e5", False, False),
+    ("a1,b2,c4 0.500,d4,e5", False, False),
+    ("a1,b2,c3 nan,d4,e5", False, False),
+    ("a1,b2,c3 0.500,b2,c3 0.500,d4,e5", False, True),
+    ("a1,d4,e5", False, True),
+    ("a1,e5", False, False),
+    ("a1,b2,c3 0.500,d4", False, False),
+    ("a1,b2,c3 0.500,d4,e5,f6", False, False)])
+def test_a_new_lead_may_repeat_lines_or_omit_those_of_one_step(
+        load, shown, right_without_break, right_with_break):
+    lines = load("lines")
+    alone = lines.read_lines(
+        lines.STEP.join(["> a1\n", "\n> b2\n> c3 0.500\n", "\n> d4\n",
+                         "\n> e5\n"]))
+    shown = lines.read_lines("> " + shown.replace(",", "\n> "))
+    assert [not lines.find_difference(alone, shown, {">c#": 0.01}, 0, x)
+            for x in (False, True)] == [right_without_break, right_with_break]

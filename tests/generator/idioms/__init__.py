@@ -4,7 +4,7 @@
 The idioms are those of public training code, written anew for one tiny task:
 to classify sequences of unequal lengths. The first of a table is the plainest.
 """
-from . import data, loops, models, runs, training
+from . import data, loops, models, runs, scores, training
 
 DIMENSIONS = {
     "loop": loops.LOOPS,
@@ -22,6 +22,12 @@ DIMENSIONS = {
     "schedule": training.SCHEDULES,
     "saving": training.SAVINGS,
     "epochs": training.BETWEEN_EPOCHS,
+    "reading": scores.READINGS,
+    "metric": scores.METRICS,
+    "history": scores.HISTORIES,
+    "average": scores.AVERAGES,
+    "best": scores.BEST_MODELS,
+    "stop": scores.EARLY_STOPS,
     "trainings": training.TRAININGS,
     "shares": runs.SHARES,
     "fault": runs.FAULTS,

@@ -13,11 +13,12 @@ class Idiom:
     `has` lists traits. An idiom is combined with none that has a trait which
     it `avoids`. The judge knows these traits:
 
+        cut       the script has the line, so it is no unchanged loop
         noise     the model depends on chance, so the samples are compared
         unseen    "What no run can see" in ebsp-limits(7) lists the idiom
         memory    that list has it for a trainer whose run has a takeover
         takeover  a process that began late may save the model
-        stops     another model may end sooner, and so save fewer files
+        stops     another model may end sooner, or save other files
 
     `excuse` is a word. The model may differ if the verdict has that word
     behind "apart from". An idiom's `weight` makes it more frequent.

@@ -185,7 +185,7 @@ LOOPS = {
 
 LINES = {
     "line": Idiom(
-        imports="import ebsp.${ebsp_module} as ebsp",
+        has="cut", imports="import ebsp.${ebsp_module} as ebsp",
         join="loader = ebsp.join(model, optimizer, loader)",
         hf_join="ebsp.join(trainer)",
         lightning_arguments="strategy=ebsp.Strategy(),"),
@@ -226,13 +226,13 @@ STEPS = {
 PRECISIONS = {
     "float32": Idiom(weight=12),
     "bfloat16": Idiom(
-        bits="8", mixed="bf16", lightning_precision="bf16-mixed",
-        hf_arguments="bf16=True,",
+        has="coarse", bits="8", mixed="bf16",
+        lightning_precision="bf16-mixed", hf_arguments="bf16=True,",
         forward="""
             with torch.autocast("cpu", torch.bfloat16):
                 loss = compute_loss(model, batch)"""),
     "float16": Idiom(
-        avoids="library", bits="11",
+        has="coarse", avoids="library", bits="11",
         before_loop='scaler = torch.amp.GradScaler("cpu", init_scale=256)',
         forward="""
             with torch.autocast("cpu", torch.float16):

@@ -12,13 +12,18 @@ SHARES = {
     "little_memory": Idiom(policy="balance", options="--max-batch 1:3"),
     "resting": Idiom(
         avoids="kill", policy="{restless}:rest=5,who=1"),
+    "resting_lead": Idiom(
+        avoids="kill takeover", policy="{restless}:rest=5,who=0"),
 }
 
 FAULTS = {
     "none": Idiom(weight=24),
     "worker_replaced": Idiom(has="kill", fault="kill 1, await_newcomer"),
+    "lead_replaced": Idiom(has="kill", fault="kill 0, await_newcomer"),
     "lead_lost": Idiom(
         has="kill", fault="kill 0", options="--on-worker-loss drop"),
     "newcomer": Idiom(weight=2, fault="add_worker, await_newcomer"),
-    "resumed": Idiom(has="takeover", weight=2, fault="stop, resume"),
+    "resumed": Idiom(has="takeover", fault="stop SIGTERM, resume"),
+    "interrupted": Idiom(
+        has="takeover", weight=3, fault="stop SIGINT, resume"),
 }

@@ -108,14 +108,6 @@ SAVINGS = {
             snapshot = {"state_dict": model.state_dict(),
                         "optimizer": ${optimizer}.state_dict()}
             torch.save(snapshot, f"out/epoch-{${epoch}}.pt")"""),
-    "best_reloaded": Idiom(
-        avoids="trainer", before_loop='best = float("inf")',
-        loop_epoch_end="""
-            if (score := evaluate(model)) < best:
-                best = score
-                with open("out/best.pt", "wb") as file:
-                    torch.save(model.state_dict(), file)""",
-        after_fit='model.load_state_dict(torch.load("out/best.pt"))'),
     "best_of_trainer": Idiom(
         avoids="loop", weight=3,
         hf_arguments="""
@@ -146,20 +138,12 @@ SAVINGS = {
             folder = time.strftime("out/%Y%m%d%H%M%S")
             os.makedirs(folder)
             save_file(model.state_dict(), f"{folder}/model.safetensors")"""),
-    "averaged": Idiom(
-        has="memory", excuse="a moving average without a state_dict",
-        before_fit="average = copy.deepcopy(model.state_dict())",
-        epoch_end="""
-            for name, value in model.state_dict().items():
-                if value.is_floating_point():
-                    average[name].lerp_(value, 0.5)""",
-        after_fit='torch.save(average, "out/average.pt")'),
 }
 
 BETWEEN_EPOCHS = {
     "nothing": Idiom(weight=2),
     "evaluate": Idiom(
-        weight=2, epoch_end='print(f"loss {evaluate(model):.3f}")'),
+        weight=2, epoch_end='print(f"> loss {evaluate(model):.5f}")'),
     "reshuffle": Idiom(epoch_end="random.shuffle(rows)"),
     "redraw_data": Idiom(
         epoch_start="""
@@ -169,7 +153,7 @@ BETWEEN_EPOCHS = {
         epoch_end="""
             with torch.no_grad():
                 made_up = torch.randn(2, 5, FEATURES)
-                print(model.eval()(made_up, torch.ones(2, 5).bool()))
+                print(">", model.eval()(made_up, torch.ones(2, 5).bool())[0])
             model.train()"""),
     "unfreeze": Idiom(
         before_fit="model.embed.requires_grad_(False)",
@@ -188,17 +172,15 @@ BETWEEN_EPOCHS = {
             with torch.no_grad():
                 weight = model.head.weight
                 weight.mul_(0.9).add_(0.02 * torch.randn_like(weight))"""),
-    "stop_early": Idiom(
-        has="memory uneven stops", avoids="hf", before_loop="scores = []",
-        loop_epoch_end="""
-            scores.append(evaluate(model))
-            if scores[-1] > min(scores):
-                break""",
-        lightning_callbacks='EarlyStopping("val_loss", patience=1),'),
 }
 
 TRAININGS = {
-    "once": Idiom(weight=14),
+    "once": Idiom(weight=8),
+    "top_level": Idiom(
+        weight=6, fit_function="",
+        main="""
+            model, rows, lr = Net(), train_rows, 0.1
+            ${training}"""),
     "folds": Idiom(
         main="""
             for fold in range(2):
