@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import itertools
 from collections import deque
-from typing import Any, Hashable, Iterator, NamedTuple, Sequence
+from typing import Any, Callable, Hashable, Iterator, NamedTuple, Sequence
 
 import torch
 from torch import Tensor
@@ -24,6 +24,7 @@ from .._sketches import spread
 from .._state.torch import dense
 from .._state.torch.anatomy import is_dense, strip
 from .._state.torch.checksums import checksum
+from .._state.torch.scalers import is_scaler
 from .._state.torch.table import Table
 from .._state.torch.wrappers import list_nested, list_states
 from .paths import MOST_OBJECTS, Paths, name_variable
@@ -55,11 +56,13 @@ def _is_tensor(x: Any) -> bool:
             and not torch.nn.parameter.is_lazy(x))
 
 
+def _is_skipped_code(x: Any) -> bool:
+    """PyTorch's own classes have no numbers that a state lacks."""
+    return issubclass(type(x), (Module, Optimizer)) and (
+        not type(x).__module__.startswith("torch."))
+
+
 def _list_numbers(x: Any) -> dict[str, Any]:
-    """PyTorch's own classes have none that a state lacks."""
-    if (not issubclass(type(x), (Module, Optimizer))
-            or type(x).__module__.startswith("torch.")):
-        return {}
     return {name: value for name, value in get_attributes(x).items()
             if type(value) in (bool, int, float) and name != "training"}
 
@@ -92,10 +95,10 @@ class Variables:
             return bool(sign)
 
         for _, x in self._walk(Paths(), is_long):
-            if _is_tensor(x):
+            if _is_tensor(x) and x.dim():  # a new number may be an old one
                 self._unchanged.add(self._describe(x))
-            elif numbers := _list_numbers(x):
-                self._numbers[id(x)] = numbers
+            elif _is_skipped_code(x):
+                self._numbers[id(x)] = _list_numbers(x)
 
     # ---- what has changed ----
 
@@ -118,7 +121,8 @@ class Variables:
         return id(x), len(x), *(self._describe(y) if _is_tensor(y) else id(y)
                                 for y in items)
 
-    def _walk(self, paths: Paths, is_skipped: Any) -> Iterator[tuple[Path, Any]]:
+    def _walk(self, paths: Paths, is_skipped: Callable[[Any], bool]
+              ) -> Iterator[tuple[Path, Any]]:
         """Leaves out the tensors that the state has anyway, the activations,
         and further paths to a tensor."""
         whole = self._table.whole
@@ -130,7 +134,8 @@ class Variables:
                                      *self._table.trained,
                                      *_nested.find(states, torch.is_tensor))
                 if _is_tensor(x) and x.numel()}
-        for path, x in paths.walk(lambda x: id(x) in skipped or is_skipped(x)):
+        for path, x in paths.walk(lambda x: id(x) in skipped or is_scaler(x)
+                                  or is_skipped(x)):
             if not _is_tensor(x):
                 yield path, x
             elif not (_locate(x) in seen or x.numel() and _identify(x) in seen
@@ -144,10 +149,10 @@ class Variables:
                 paths, lambda x: self._describe_long(x) in self._unchanged):
             n_objects += 1
             if not _is_tensor(x):
-                before = self._numbers.get(id(x))
-                numbers += [(path, name, value) for name, value in
-                            (_list_numbers(x) if before is not None
-                             else {}).items() if before.get(name) != value]
+                if (before := self._numbers.get(id(x))) is not None:
+                    numbers += [(path, name, value)
+                                for name, value in _list_numbers(x).items()
+                                if before.get(name) != value]
             elif self._describe(x) not in self._unchanged:
                 tensors.append((path, x))
         return {"tensors": tensors, "numbers": numbers,
@@ -178,7 +183,7 @@ class Variables:
         paths = Paths()
         stale = {_identify(x): Lack(name_variable(path), self._is_model(x))
                  for path, x in self._find_changed(paths)["tensors"]}
-        lacks = [] if saved["is_whole"] else [Lack("...", False)]
+        lacks = [] if saved["is_whole"] else [Lack("", False)]
         pairs = []
         for path, stored in saved["tensors"]:
             own = paths.follow(path)
@@ -193,6 +198,6 @@ class Variables:
         for own, stored in sorted(pairs, key=lambda pair: is_view(pair[0])):
             _put(own, stored)
         for path, name, value in saved["numbers"]:
-            if _list_numbers(owner := paths.follow(path)):
+            if _is_skipped_code(owner := paths.follow(path)):
                 get_attributes(owner)[name] = value
         return [*lacks, *stale.values()]

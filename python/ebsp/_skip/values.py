@@ -162,6 +162,10 @@ class Values:
         elif lack and lack.is_model:
             group.judge(_abi.REPORT_UNCHECKED, "the lead's script has not got "
                         f'its variable "{lack.variable}" back', can_check=False)
-        elif lack or self._has_skipped:
+        elif lack:
+            group.judge(_abi.REPORT_SAME,
+                        f'the script\'s variable "{lack.variable}"'
+                        if lack.variable else "the script's own tensors")
+        if self._has_skipped:
             group.judge(_abi.REPORT_SAME, "what the lead's script has added up "
                         "in tensors while it skipped passes")

@@ -65,7 +65,7 @@ HISTORIES = {
 AVERAGES = {
     "none": Idiom(weight=6),
     "each_epoch": Idiom(
-        has="memory", excuse="a moving average without a state_dict",
+        has="memory",
         before_fit="average = copy.deepcopy(model.state_dict())",
         epoch_end="""
             for name, value in model.state_dict().items():
