@@ -130,8 +130,9 @@ told() {
     perl -ne '$on = /SUMMARY/ if /^=head1/;
         if ($on && /^=item (.*)/) { print "$_\n" for split /, /, $1 }' \
         "$man/ebsp-run.5.pod" | sort | diff written -
+    # lockstep-rest.bats has a run with left_out.
     told ebsp-run.5.pod SUMMARY | sed -n 's/^per_worker //p' | sort -u |
-        diff <(jq -r '.per_worker[0] | (keys + (.seconds | keys))[]' \
+        diff <(jq -r '.per_worker[0] | (keys + ["left_out"] + (.seconds | keys))[]' \
             run/summary.json | sort) -
 }
 
@@ -147,6 +148,7 @@ told() {
     touch run/{events.pack,stats.json} # of a long run, as in packed.bats
     expect 0 run -q -r lockstep -n 1 -p balance -- "$EBSP_BUILDDIR/tests/tools/shares"
     cp lockstep/seeds.json run
+    touch run/journal # as in journal-store.bats
     mkdir run/ebsp-{found,spare} # of an unchanged program, as in own-resume.bats and results.bats
     diff <(cd run && printf '%s\n' * |
         sed 's/-[0-9]\{12\}$/-VERSION/; s/-[0-9a-f]\{16\}[.]/-CHECKSUM./' | uniq) \
