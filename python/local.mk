@@ -146,6 +146,8 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_error.py \
 	python/ebsp/_follow/__init__.py \
 	python/ebsp/_follow/calls.py \
+	python/ebsp/_follow/flows.py \
+	python/ebsp/_follow/leaves.py \
 	python/ebsp/_follow/loading.py \
 	python/ebsp/_follow/loop.py \
 	python/ebsp/_follow/parts.py \
@@ -154,6 +156,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_follow/sizes.py \
 	python/ebsp/_follow/storing.py \
 	python/ebsp/_follow/template.py \
+	python/ebsp/_follow/uses.py \
 	python/ebsp/_generators.py \
 	python/ebsp/_group/__init__.py \
 	python/ebsp/_group/cuts.py \
@@ -273,6 +276,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_patch/torchdata.py \
 	python/ebsp/_patch/trackers.py \
 	python/ebsp/_patch/turns.py \
+	python/ebsp/_patch/watched.py \
 	python/ebsp/_process.py \
 	python/ebsp/_progress.py \
 	python/ebsp/_proof/__init__.py \
@@ -292,6 +296,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_skip/blocks.py \
 	python/ebsp/_skip/loop.py \
 	python/ebsp/_skip/losses.py \
+	python/ebsp/_skip/outputs.py \
 	python/ebsp/_skip/replay.py \
 	python/ebsp/_skip/roll_call.py \
 	python/ebsp/_skip/run.py \

@@ -320,6 +320,7 @@ PYTHON_TESTS = tests/bats/ddp.bats \
 BATS_TESTS += $(PYTHON_TESTS) tests/bats/lockstep.bats \
 	tests/bats/dealt-steps.bats \
 	tests/bats/own-loops.bats \
+	tests/bats/loop-metrics.bats \
 	tests/bats/catching-up.bats \
 	tests/bats/own-loops-cut.bats tests/bats/own-resume.bats \
 	tests/bats/split-calls.bats \

@@ -17,7 +17,7 @@ from torch.nn import ParameterList
 
 from .. import _claim, _command, _process
 from .._follow import parts, readings
-from .._patch import names, pytorch
+from .._patch import names, pytorch, watched
 from .._proof import finding
 from .._state.torch.table import can_travel, list_parameters
 from . import loaders
@@ -154,5 +154,6 @@ def watch() -> None:
         pytorch.watch_new_optimizers(joiner.note_optimizer)
         pytorch.watch_scaling(joiner.note_scaler, may_compile=True)
         pytorch.wrap_backward(joiner.backward, may_compile=True)
+        watched.wrap_compiler()
         readings.watch(joiner.follows_loaders)
         loaders.watch_plain()

@@ -14,5 +14,8 @@ it is, and exchange the results.
     readings.py  parts the drawing of a mini-batch from its loading
     storing.py   whether a loop stores its mini-batches
     template.py  a mini-batch or an output that is kept for skipped turns
+    uses.py      which of these values the script needs, and their exchange
+    flows.py     follows tensors through the script's lines, to find that out
+    leaves.py    names the parts of a mini-batch or an output
     parts.py     finds the optimizers and modules of the script
 """

@@ -23,6 +23,7 @@ from .._sync.torch.nodes import list_leaves, sort
 from . import readings
 from .sizes import Shapes, Sizes
 from .template import Template, find_tensors, keep
+from .uses import Uses
 
 _FEW = 16  # numbers in an output such as the terms of a loss
 
@@ -84,6 +85,7 @@ class Calls:
         self._obstacle = ""  # the class of that model
         self._is_obstructed = self._skips = False  # the turn in hand
         self.types: set[torch.dtype] = set()  # of the outputs that were kept
+        self.uses = Uses()
         self.begin_batch()
 
     def begin_batch(self, skips: bool = False, keeps: bool = False,
@@ -138,10 +140,11 @@ class Calls:
             if self.is_inside:  # as in a reentrant checkpoint
                 own(*args, **options)
                 return
-            backward(partial(own, *args, **options),
-                     args[0] if args else options.get("tensors"),
-                     any([*args[2:4], options.get("retain_graph"),
-                          options.get("create_graph")]))
+            with self.uses.flows.hidden():
+                backward(partial(own, *args, **options),
+                         args[0] if args else options.get("tensors"),
+                         any([*args[2:4], options.get("retain_graph"),
+                              options.get("create_graph")]))
 
         loops.wrap_calls(self)
         loops.wrap_differentiation(self._differentiate)
@@ -152,6 +155,7 @@ class Calls:
     def enter(self, callee: Any, inputs: Any) -> tuple[Any] | None:
         if not readings.is_of_loop():
             return None
+        self.uses.enter(inputs)
         is_model, tensors = _has_weights(callee), find_tensors(inputs)
         has_gradient = torch.is_grad_enabled()
         place: tuple[Any, ...] = (
@@ -174,12 +178,15 @@ class Calls:
             owner.note_arguments(tensors)
         self._pending.add(place)
         shapes = _list_shapes(tensors)
+        line = place[0][0][1] if place[0] else 0
+        skips = self.uses.identify(callee, line if is_known else None) and (
+            self._skips)
         if is_known:
             self._n_calls += 1
-            if self._skips and (make := self._find_output(place, shapes)):
+            if skips and (make := self._find_output(place, shapes)):
                 return (self._use_cached(make(), tensors),)
-            self.has_missed |= self._skips
-            if self._skips and is_model:
+            self.has_missed |= skips
+            if skips and is_model:
                 self._obstacle = type(callee).__name__
                 self._is_obstructed = True
             self._scope.enter_context(owner.seeded(self._n_calls))
@@ -200,8 +207,11 @@ class Calls:
         return None
 
     def leave(self, outputs: list[Any]) -> None:
-        if not readings.is_of_loop():
-            return
+        if readings.is_of_loop():
+            self._end_call(outputs)
+            self.uses.leave(outputs, self._skips)
+
+    def _end_call(self, outputs: list[Any]) -> None:
         running, self._running, self.is_inside = self._running, None, False
         self._scope.close()
         if not (running and outputs):
@@ -223,13 +233,15 @@ class Calls:
         """A module that makes a backward pass itself is never skipped."""
         if self._running:
             self._pending.discard(self._running[0])
-            self.leave([])
+            if readings.is_of_loop():
+                self._end_call([])
 
     def _use_cached(self, output: Any, inputs: list[Tensor]) -> Any:
         self.has_skipped = True
         self._inputs += [x for x in inputs if x.requires_grad]
         self._note_losses(output)
-        return output
+        self.uses.leave(outputs := [output], True)
+        return outputs[0]
 
     def _note_losses(self, output: Any, scale: float = 1.0) -> None:
         """In a skipped pass they get their true values, if these are known.
@@ -238,9 +250,11 @@ class Calls:
             if not (x.is_floating_point() and (x.dim() == 0 or x.dim() == 1
                     and self._rows != len(x) <= _FEW)):
                 continue
+            self.uses.note_loss(x)
             if not self._skips:
                 self.losses.append(x.detach().flatten() / scale)
-            elif len(true := next(self._true_losses, ())) == x.numel():
+            elif len(true := next(self._true_losses, ())) == x.numel() and (
+                    not self.uses.is_in_metric):
                 x.data = x.new_tensor([scale * y for y in true]).view(x.shape)
 
     # ---- the backward pass ----
@@ -272,9 +286,13 @@ class Calls:
     def _differentiate(self, own: Any, outputs: Any, inputs: Any, *args: Any,
                        **options: Any) -> Any:
         """Wraps torch.autograd.grad. Scripts divide by its result."""
-        if self.has_skipped and not self.is_inside and any(
-                x.numel() == 0 for x in list_leaves(find_tensors(outputs))):
-            return tuple(map(torch.ones_like, inputs if isinstance(
-                inputs, Iterator) else as_list(inputs)))
-        with self.unwatched():
+        if self.is_inside or not readings.is_of_loop():
             return own(outputs, inputs, *args, **options)
+        with self.uses.flows.hidden(), self.unwatched():
+            if self.has_skipped and any(x.numel() == 0 for x in list_leaves(
+                    find_tensors(outputs))):
+                gradients = tuple(map(torch.ones_like, inputs if isinstance(
+                    inputs, Iterator) else as_list(inputs)))
+            else:
+                gradients = own(outputs, inputs, *args, **options)
+            return self.uses.take_gradients(gradients, self._skips)

@@ -178,6 +178,11 @@ def is_of_loop() -> bool:
     return not _is_loading and _caller == (os.getpid(), threading.get_ident())
 
 
+def is_unwatched() -> bool:
+    """Whether the thread of the loop runs code that is not the script's."""
+    return _is_loading and _caller == (os.getpid(), threading.get_ident())
+
+
 @contextlib.contextmanager
 def unwatched() -> Iterator[None]:
     """A data set may read other loaders, and its transforms are modules."""

@@ -69,8 +69,9 @@ class LockstepRun:
                                                   passes, feed, self.listeners)
         self._kept = kept = KeptNumbers(replica.keep)
         group.call_on_taking_lead(kept.take_over)
+        self._follows_lead_rates = False
         self.metadata = Metadata(group, replica, epochs, kept, lambda: (
-            passes.current.is_split
+            passes.current.is_split or self._follows_lead_rates
             or not (membership.is_founder or membership.is_resumed)),
             self._write_place)
         self.all_reduce = AllReduce(group, replica, epochs, passes,
@@ -102,6 +103,10 @@ class LockstepRun:
 
     def _write_place(self) -> Any:
         return self.membership.write_place()
+
+    def follow_lead_rates(self, is_on: bool) -> None:
+        """The loop gives all members the lead's rates before each step."""
+        self._follows_lead_rates = is_on
 
     def _is_in_whole_pass(self) -> bool:
         return bool(self.windowing and self.windowing.is_in_whole_pass)

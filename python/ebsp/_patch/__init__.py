@@ -8,6 +8,7 @@ the package uses only public interfaces.
     batch_norm.py   the function below PyTorch's BatchNorm
     losses.py       the functions below cross_entropy and nll_loss
     loops.py        iterators and calls of modules, in an unchanged script
+    watched.py      tensors that report their uses, and compiled functions
     ddp.py          DistributedDataParallel and loaders, for `ebsp run --ddp`
     launchers.py    torchrun and `accelerate launch` in the command
     safetensors.py  the saving of its files

@@ -8,6 +8,7 @@ _follow/ describes. Otherwise _split/ divides the calls of a pass.
     loop.py        what a worker does with each mini-batch
     blocks.py      who computes which mini-batches, and the all-reduce
     samples.py     where mini-batches and epochs begin
+    outputs.py     gives the lead the true values of the passes that it skips
     agreement.py   notices a script that a skipped pass misleads
     losses.py      compares the losses for that
     roll_call.py   lets the members go on without one that is late

@@ -32,6 +32,7 @@ from .._state.torch.replica import Replica
 from .._sync.torch import nodes
 from .agreement import OWN_COUNTS, Agreement
 from .blocks import Blocks, divide
+from .outputs import Outputs
 from .replay import Replay
 from .roll_call import RollCall
 
@@ -72,6 +73,8 @@ class Loop(loop.Loop):
         self._statistics = run.statistics
         self.roll_call = RollCall(run.group, bool(replica.optimizers))
         self.replay = Replay(run, replica)
+        self.outputs = Outputs(run, replica, self.calls.uses,
+                               self.split.channel)
         self._blocks: Blocks | None = None
         self._gradient_watch = contextlib.ExitStack()
         self._is_watching = False
@@ -100,6 +103,7 @@ class Loop(loop.Loop):
         """Ends the mini-batch in hand, and makes the calls between two steps.
         """
         membership, passes = self._membership, self._passes
+        self.outputs.pause()
         self._end_batch()
         self.batch += 1
         if self._blocks and (self.batch >= self._blocks.end
@@ -186,6 +190,27 @@ class Loop(loop.Loop):
             blocks.losses.get(self.batch) if blocks else [], learns,
             may_keep and (learns or self._group.size > 1))
 
+    def _begin_turn(self, number: int, role: Role, losses: list[Any] | None,
+                    learns: bool, may_keep: bool) -> None:
+        role = self.outputs.choose(
+            number, role, self._membership.is_live and self.may_skip(),
+            losses is not None)
+        super()._begin_turn(number, role, losses, learns, may_keep)
+        self.outputs.begin(self.keeps)
+
+    def learn(self) -> None:
+        """The values that have arrived do not fit the mini-batch in hand, so
+        this worker computes the forward pass after all."""
+        self.role = Role.LEARNS
+        self.calls.begin_batch()
+        self.calls.uses.forget_given()
+
+    @property
+    def has_made_up_values(self) -> bool:
+        """Whether this worker, while it was live, has given its script a loss,
+        an output or a mini-batch that was not true and that it may use."""
+        return self.outputs.has_made_up_values or self.calls.uses.has_misled
+
     def wants_split(self) -> bool:
         """Only the second mini-batch shows whether a loop accumulates."""
         if self._blocks or _process.get_mini_batches() == "whole":
@@ -196,7 +221,7 @@ class Loop(loop.Loop):
         return {"origin": self._origin, "idle": self.split.account.is_idle,
                 "evaluations": self.split.splits_evaluations,
                 "splits": self._always_splits, "serial": self._n_serial,
-                **self.agreement.save()}
+                **self.agreement.save(), **self.outputs.save()}
 
     def load(self, state: dict[str, Any]) -> None:
         """The state of an older release lacks some of these."""
@@ -206,6 +231,7 @@ class Loop(loop.Loop):
         self.split.splits_evaluations = state.get("evaluations", True)
         self.split.account.load(state.get("idle", False))
         self.agreement.load(state)
+        self.outputs.load(state)
 
     def correct_size(self, size: int) -> None:
         """Only the loaded mini-batch has shown it. The first one may have come
@@ -273,12 +299,6 @@ class Loop(loop.Loop):
         if self._run.local.is_on:  # a member may be lost before the first mean
             self._group.judge(_abi.REPORT_UNCHECKED, "the workers have taken "
                               "steps of their own", can_check=False)
-        if self._group.leads:
-            self._group.warn(
-                "the training metrics that the script counts itself, such as "
-                "an accuracy, cover only the lead worker's samples; the model "
-                "and its evaluations are not affected, and "
-                "`--mini-batches split` counts all")
 
     # ---- windows ----
 
@@ -303,7 +323,7 @@ class Loop(loop.Loop):
         return Blocks(group, self._passes, self._run.all_reduce, self._combine,
                       self.batch, ranks, self.size,
                       is_on_trial or self.replay.steps == 0,
-                      self._run.local.is_on)
+                      self._run.local.is_on, self.outputs)
 
     def expects_own(self, batch: int) -> bool:
         """Whether this worker will probably need a later mini-batch. That is
@@ -334,6 +354,7 @@ class Loop(loop.Loop):
             self._run.epochs.count_drawn(blocks.n_unforeseen)
             self._blocks = None
             self._run.metadata.hold_rates(False)
+        self.outputs.close_window()
 
     @property
     def is_in_step(self) -> bool:
@@ -465,10 +486,13 @@ class Loop(loop.Loop):
         elif not self._run.local.is_on:
             self.agreement.compare_gradients(opt, self.replay.steps,
                                              self._step_began, self.splits)
+            if self._blocks:
+                self._always_splits |= self.outputs.begin_step()
 
     def end_step(self) -> None:
         self.replay.count_step()
         self._forget_scales()
+        self.outputs.end_step()
         if not self._run.local.is_on:
             self.roll_call.end_work(is_away=False)
         if self.is_in_step:

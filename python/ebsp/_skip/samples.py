@@ -188,6 +188,8 @@ class Samples(samples.Samples):
         is_replayed = drawn.number + self._offset < loop.replay.goal - 1
         if agreement.needs_samples or self._lag and not is_replayed:
             return False
+        if self._run.membership.is_live and loop.outputs.needs_loads:
+            return False
         if agreement.allows_cached or not self._run.membership.is_live:
             return not self.loading.is_free
         self._tries_cached |= loop.batch in agreement.trial and bool(
@@ -217,10 +219,24 @@ class Samples(samples.Samples):
         if self._has_cached and self._run.membership.is_live:
             loop.agreement.note_cached()
         batch = super()._give(drawn)
+        if not self._lag:
+            batch = self._make_true(drawn, batch)
         self._run.stopwatch.count_loading(self._group.read_clock() - began_ns)
         if not self._lag:
             loop.correct_size(self._count(drawn))
         return batch
+
+    def _make_true(self, drawn: Drawn, batch: Any) -> Any:
+        """A loop that reads ahead gets no cached batch while it is live."""
+        loop, uses = self._loop, self._loop.calls.uses
+        if self._has_cached and not uses.fits(batch):
+            self._has_cached = False
+            batch = super()._give(drawn)
+        if not uses.fits(batch):
+            loop.learn()
+        return uses.take_batch(
+            batch, loop.role is Role.SKIPS, self._has_cached, drawn.is_short,
+            may_differ=drawn.reading.loader.num_workers > 0)
 
     def _check_used(self) -> None:
         """The script may have left out a mini-batch for its size."""

@@ -1,0 +1,287 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Finds which parts of its mini-batches and outputs a script uses for more
+than its loss, and exchanges these for the true ones in a skipped turn.
+
+Each leaf has a name that is the same in all workers. One worker marks the
+tensors, and flows.py tells it which are used. Numbers and texts cannot be
+followed, so they count as soon as they vary.
+"""
+from __future__ import annotations
+
+import copy
+import weakref
+from collections import Counter
+from dataclasses import dataclass, field
+from functools import partial
+from typing import Any, Collection, Mapping
+
+import torch
+from torch import Tensor
+from torch.nn import Module, Parameter
+
+from .._objects import is_array
+from .._state.torch.changes import describe
+from . import leaves
+from .flows import Flows, Mark
+
+_BATCH, _SHAPES = "batch", "batch shapes"  # names
+# A script collects tensors if it has some from so many earlier turns. Beyond
+# the first turns that is only a limit, since each later read is noticed.
+_FEW_TURNS, _MANY_TURNS = 2, 64
+
+
+@dataclass
+class Turn:
+    watches: bool = False  # this worker's script is the one that counts
+    observes: bool = False  # even the true values of this turn
+    given: Mapping[str, Any] = field(default_factory=dict)  # true values
+    wanted: Collection[str] = ()  # by another worker
+    noted: dict[str, Any] = field(default_factory=dict)  # their values
+
+
+@dataclass
+class _Call:
+    inputs: Any
+    name: str = ""  # only a call that may be skipped has one
+    callee: Any = None
+    state: Any = None  # of the callee before the call, if that is tested
+    losses: set[int] = field(default_factory=set)  # by id; they are true
+
+
+def _describe_state(callee: Any) -> Any:
+    """None for a model that trains. The layers of a frozen one, and those of
+    PyTorch, keep only caches and statistics."""
+    if not isinstance(callee, Module) or any(
+            x.requires_grad for x in callee.parameters()):
+        return None
+    is_model = next(callee.parameters(), None) is not None
+    return [describe(vars(x)) for x in ([callee] if is_model
+                                        else callee.modules())
+            if not type(x).__module__.startswith("torch.")]
+
+
+def _list_shapes(batch: Any) -> list[list[int]]:
+    return [list(x.shape) for x in leaves.list_tensors(batch)
+            if not x.is_nested]
+
+
+def _put(x: Any, true: Any) -> Any:
+    """A tensor stays the same object, because it may have a graph."""
+    if not isinstance(x, Tensor):
+        return true
+    x.data = true.to(x.device, x.dtype, non_blocking=True)
+    return x
+
+
+class Uses:
+    """See flows.Owner."""
+
+    def __init__(self) -> None:
+        self.flows = Flows(self)
+        self.used: set[str] = set()  # the names of tensors
+        self.varying: set[str] = set()  # and those of plain values
+        self.has_misled = False  # the script has used a value that is not true
+        self._bytes: dict[str, int] = {}  # by name
+        self._first: dict[str, Any] = {}  # plain values and shapes, by name
+        # These modules keep something of their inputs, and are never skipped.
+        # They are here by id, because their hashes may follow their values.
+        self._metrics: weakref.WeakValueDictionary[int, Module] = (
+            weakref.WeakValueDictionary())
+        self._shapes_vary = False  # of the mini-batches
+        self._rows = 0
+        # What the script has asked of these shapes, and whether it was cached.
+        self._sizes: dict[Any, bool] = {}
+        self._calls: list[_Call] = []  # under way
+        self._turn, self._number = Turn(), 0
+        self._compares = False  # the values of this turn with earlier ones
+        self._n_calls: Counter[str] = Counter()  # in this turn, by name
+
+    def begin(self, turn: Turn, keeps: bool) -> None:
+        """With `keeps` the values of the turn are cached for later ones."""
+        self._turn, self._number = turn, self._number + 1
+        self._compares = turn.watches and (turn.observes or keeps)
+        self._n_calls.clear()
+
+    def end(self) -> None:
+        """The script comes to the next turn."""
+        last = self._number
+        if self._turn.observes:
+            self.flows.use_collected(last, _FEW_TURNS)
+        else:
+            self.flows.unmark_all(lambda x: x.turn < last and not x.is_made_up)
+            self.flows.use_collected(last, _MANY_TURNS)
+
+    # ---- what is used ----
+
+    def note_use(self, mark: Mark) -> None:
+        self.used |= mark.names
+        self.has_misled |= mark.is_made_up
+
+    def is_news(self, mark: Mark) -> bool:
+        return not mark.names <= self.used or (mark.is_made_up
+                                               and not self.has_misled)
+
+    def note_size(self, mark: Mark, size: Any) -> None:
+        if _SHAPES not in self.used and any(
+                x.startswith(_BATCH) for x in mark.names):
+            self._sizes[size] = self._sizes.get(size) or mark.is_made_up
+            self._judge_sizes()
+
+    def _judge_sizes(self) -> None:
+        """A count of tokens may come from the shape of a mini-batch."""
+        if self._shapes_vary and self._sizes.keys() - {self._rows}:
+            self.note_use(Mark(frozenset([_SHAPES]), self._number,
+                               any(self._sizes.values())))
+            self._sizes.clear()
+
+    @property
+    def needs_outputs(self) -> bool:
+        return any(not x.startswith(_BATCH) for x in self.used)
+
+    @property
+    def needs_loads(self) -> bool:
+        """The labels come with the outputs, because the processes of another
+        loader may augment them in another way. But they fit into a cached
+        batch only if all mini-batches have the same shapes."""
+        return bool(self.used) and (self._shapes_vary
+                                    or not self.needs_outputs)
+
+    def list_wanted(self) -> list[str]:
+        """What the worker that computes a turn should note of it."""
+        tensors = self.used | {_SHAPES} if self.needs_outputs else set()
+        return sorted(self.varying | tensors)
+
+    def count_bytes(self) -> int:
+        return sum(self._bytes.get(x, 0) for x in self.list_wanted())
+
+    # ---- the leaves of a turn ----
+
+    def _take(self, is_made_up: bool, puts: bool, true_ones: Collection[int],
+              name: str, x: Any) -> Any:
+        turn, is_tensor = self._turn, isinstance(x, Tensor)
+        if id(x) in true_ones or isinstance(x, Parameter):
+            return x
+        if name in turn.wanted:
+            if not is_tensor:
+                turn.noted[name] = copy.copy(x)
+            elif x.layout == torch.strided and not x.is_nested:
+                turn.noted[name] = x.detach().clone()
+        if not turn.watches:
+            return x
+        if is_array(x):
+            self._bytes[name] = (x.numel() * x.element_size() if is_tensor
+                                 else x.nbytes)
+        if puts and name in turn.given and is_tensor == isinstance(
+                turn.given[name], Tensor):
+            return _put(x, turn.given[name])
+        if is_tensor:
+            self.flows.mark(x, Mark(frozenset([name]), self._number,
+                                    is_made_up))
+        elif self._compares and (is_array(x) or self._first.setdefault(
+                name, copy.copy(x)) != x):
+            self.varying.add(name)
+        return x
+
+    def _visit(self, value: Any, name: str, is_skipped: bool,
+               is_made_up: bool, puts: bool = True,
+               true_ones: Collection[int] = ()) -> Any:
+        turn = self._turn
+        if not (turn.wanted or self._compares or turn.watches and is_skipped):
+            return value
+        return leaves.visit(value, name,
+                            partial(self._take, is_made_up, puts, true_ones))
+
+    # ---- mini-batches ----
+
+    def forget_given(self) -> None:
+        self._turn.given = {}
+
+    def fits(self, batch: Any) -> bool:
+        """Whether it has the shapes for which the given values are true."""
+        shapes = self._turn.given.get(_SHAPES)
+        fits = shapes is None or shapes == _list_shapes(batch)
+        self._shapes_vary |= not fits
+        return fits
+
+    def take_batch(self, batch: Any, is_skipped: bool, is_cached: bool,
+                   is_short: bool, may_differ: bool) -> Any:
+        """Returns what the script gets. A mini-batch that is loaded here
+        `may_differ` from the same one in another worker."""
+        turn = self._turn
+        with self.flows.hidden():
+            if _SHAPES in turn.wanted:
+                turn.noted[_SHAPES] = _list_shapes(batch)
+            if self._compares and not is_short:
+                shapes = _list_shapes(batch)
+                self._rows = next((x[0] for x in shapes if x), 0)
+                self._shapes_vary |= shapes != self._first.setdefault(_SHAPES,
+                                                                      shapes)
+                self._judge_sizes()
+            return self._visit(batch, _BATCH, is_skipped, is_cached,
+                               is_cached or may_differ)
+
+    # ---- calls ----
+
+    def enter(self, inputs: Any) -> None:
+        """Nothing is followed until `leave`."""
+        self.flows.hide()
+        self._calls.append(_Call(inputs))
+
+    def identify(self, callee: Any, line: int | None) -> bool:
+        """Only a call that is part of the passes has a line. Returns whether
+        this worker may skip it."""
+        call, turn = self._calls[-1], self._turn
+        call.callee = callee
+        if line is not None and (turn.watches or turn.wanted):
+            call.name = self._name(
+                f"{getattr(callee, '__name__', type(callee).__name__)}:{line}")
+        if turn.watches and (turn.observes or line is None):
+            call.state = _describe_state(callee)
+        return not self.is_in_metric
+
+    def _name(self, place: str) -> str:
+        self._n_calls[place] += 1
+        return f"call {self._n_calls[place]} of {place}"
+
+    @property
+    def is_in_metric(self) -> bool:
+        return self._turn.watches and any(id(x.callee) in self._metrics
+                                          for x in self._calls[-1:])
+
+    def note_loss(self, x: Tensor) -> None:
+        """It gets its true value in any case."""
+        self.flows.unmark(x)
+        if self._calls:
+            self._calls[-1].losses.add(id(x))
+
+    def leave(self, outputs: list[Any], is_skipped: bool) -> None:
+        """The list has the output, unless the call has failed."""
+        call, flows = self._calls[-1], self.flows
+        try:
+            if call.state and call.state != _describe_state(call.callee):
+                self._metrics[id(call.callee)] = call.callee
+            if outputs:
+                outputs[0] = self._take_output(call, outputs[0], is_skipped)
+        finally:
+            self._calls.pop()
+            flows.show()
+
+    def _take_output(self, call: _Call, output: Any, is_skipped: bool) -> Any:
+        flows, mark = self.flows, self.flows.find(call.inputs)
+        if mark and self.is_in_metric:
+            flows.use(mark)
+        elif call.name and not self.is_in_metric:
+            flows.note_output(output)
+            is_skipped |= bool(mark and mark.is_made_up)
+            return self._visit(output, call.name, is_skipped, is_skipped,
+                               true_ones=call.losses)
+        elif mark:
+            for x in leaves.list_tensors(output):
+                if not isinstance(x, Parameter):
+                    flows.mark(x, mark)
+        return output
+
+    def take_gradients(self, gradients: Any, is_made_up: bool) -> Any:
+        """They come from torch.autograd.grad, as for a penalty."""
+        return self._visit(gradients, self._name("grad"), is_made_up,
+                           is_made_up)
