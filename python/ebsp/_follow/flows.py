@@ -18,7 +18,7 @@ import torch
 from torch import Tensor
 
 from .._patch import watched
-from .._patch.pytorch import get_base, get_version
+from .._patch.pytorch import get_base, get_version, is_view
 from . import readings
 from .leaves import list_tensors
 
@@ -48,6 +48,8 @@ class Owner(Protocol):
 
 
 def _join(marks: list[Mark]) -> Mark:
+    if len(marks) == 1:
+        return marks[0]
     names, turns, made_up, selections = zip(*marks)
     return Mark(frozenset().union(*names), max(turns), any(made_up),
                 any(selections))
@@ -77,11 +79,8 @@ class Flows:
         self._outputs: list[Tensor] | None = None
 
     def _list(self) -> list[tuple[Tensor, Mark]]:
-        found = [(x, mark) for ref, mark in list(self._marks.values())
-                 if (x := ref()) is not None]
-        if len(found) < len(self._marks):
-            self._marks = {id(x): (weakref.ref(x), mark) for x, mark in found}
-        return found
+        return [(x, mark) for ref, mark in list(self._marks.values())
+                if (x := ref()) is not None]
 
     def _list_marks(self, tensors: Iterable[Tensor]) -> list[Mark]:
         return [entry[1] for x in tensors
@@ -121,7 +120,7 @@ class Flows:
             old = [mark for _, mark in self._list() if mark.turn < turn]
             return old if len({x.turn for x in old}) >= least else []
 
-        if list_old():
+        if len(self._marks) >= least and list_old():
             gc.collect()
             if old := list_old():
                 self.use(_join(old))
@@ -131,17 +130,21 @@ class Flows:
     def hide(self) -> None:
         """All tensors are plain until `show` has been called as often."""
         self._depth += 1
-        self._switch()
+        if self._depth == 1:
+            self._switch(Tensor)
 
     def show(self) -> None:
         self._depth -= 1
-        self._switch()
+        if self._depth == 0:
+            self._switch(self._class)
 
-    def _switch(self) -> None:
-        if self.is_hidden != (self._depth > 0):
-            self.is_hidden = self._depth > 0
-            for x, _ in self._list() if self._marks else ():
-                watched.set_class(x, Tensor if self.is_hidden else self._class)
+    def _switch(self, kind: type) -> None:
+        self.is_hidden = kind is Tensor
+        for key, (ref, _) in list(self._marks.items()):
+            if (x := ref()) is None:
+                self._marks.pop(key, None)
+            else:
+                watched.set_class(x, kind)
 
     @contextlib.contextmanager
     def hidden(self) -> Iterator[None]:
@@ -174,20 +177,20 @@ class Flows:
     def operate(self, function: Callable[..., Any], args: Any,
                 options: Any) -> Any:
         """What another thread does with a tensor cannot be followed."""
-        tensors = list_tensors((args, options))
-        is_own = readings.is_unwatched()
-        is_other = not (is_own or readings.is_of_loop())
-        for x in tensors:
-            if is_other or type(x) is self._class and not self._list_marks(
-                    [x]):
+        tensors = list_tensors((*args, *options.values()))
+        is_of_loop = readings.is_of_loop()
+        if not (is_of_loop or readings.is_unwatched()):
+            for x in tensors:
                 self._give_up(x)
-        if is_other:
             return function(*args, **options)
         outer, self._outputs = self._outputs, []
         self.hide()
         try:
-            return (function(*args, **options) if is_own
-                    else self._follow(function, args, options, tensors))
+            for x in tensors:
+                if type(x) is self._class:  # the script has made it
+                    self.unmark(x)
+            return (self._follow(function, args, options, tensors)
+                    if is_of_loop else function(*args, **options))
         finally:
             self._outputs = outer
             self.show()
@@ -195,8 +198,7 @@ class Flows:
     def _follow(self, function: Callable[..., Any], args: Any, options: Any,
                 tensors: list[Tensor]) -> Any:
         name = getattr(function, "__name__", "")
-        marks = self._list_marks(x for x in tensors
-                                 if name != "copy_" or x is not args[0])
+        marks = self._list_marks(tensors[name == "copy_":])
         versions = _list_versions(tensors)
         result = function(*args, **options)
         outputs = self._outputs or []
@@ -204,19 +206,19 @@ class Flows:
         if not marks or _MAKERS.fullmatch(name):
             return result
         mark = _join(marks)
-        is_size = name in _MEASURES or isinstance(result, torch.Size)
+        is_size = name in _MEASURES or type(result) is torch.Size
         if (name in _COMPARISONS or is_size and mark.is_selection
-                or any(x.turn != mark.turn for x in marks)):
+                or marks[1:] and any(x.turn != mark.turn for x in marks)):
             self.use(mark)
         elif is_size:
             self._owner.note_size(mark, result)
         if _selects(name, args):
             mark = mark._replace(is_selection=True)
-        written = [x for x, old, new in zip(
-            tensors, versions, _list_versions(tensors)) if old != new]
-        known = set(map(id, [*tensors, *outputs]))
-        for x in (*written, *map(get_base, written),
-                  *(x for x in list_tensors(result) if id(x) not in known)):
-            if x is not None:
-                self.mark(x, mark)
+        known = set(map(id, tensors + outputs))
+        changed = [x for x in list_tensors(result) if id(x) not in known]
+        for x, old, new in zip(tensors, versions, _list_versions(tensors)):
+            if old != new:
+                changed += [x, get_base(x)] if is_view(x) else [x]
+        for x in changed:
+            self.mark(x, mark)
         return result

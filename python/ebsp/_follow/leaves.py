@@ -8,6 +8,7 @@ from collections.abc import MutableMapping
 from types import ModuleType, SimpleNamespace
 from typing import Any, Callable
 
+import torch
 from torch import Tensor
 
 from .. import _nested
@@ -15,6 +16,7 @@ from .._objects import get_attributes, is_array
 from .._script import is_of_script
 
 _SCALARS = {bool, int, float, str, bytes, type(None)}
+_EMPTY = {*_SCALARS, slice, torch.device, torch.dtype, torch.Size}
 _MOST_DEPTH = 6  # objects may refer to each other
 
 Visit = Callable[[str, Any], Any]
@@ -69,11 +71,23 @@ def visit(x: Any, name: str, function: Visit, depth: int = _MOST_DEPTH,
     return _set_parts(x, changed) if changed else x
 
 
-def list_tensors(value: Any) -> list[Tensor]:
-    def add(name: str, x: Tensor) -> Tensor:
-        found.append(x)
-        return x
-
+def list_tensors(value: Any, depth: int = _MOST_DEPTH) -> list[Tensor]:
+    """It runs for each operation on a marked tensor, and so makes no names."""
+    kind = type(value)
     found: list[Tensor] = []
-    visit(value, "", add, is_data=False)
+    if kind in _EMPTY:
+        return []
+    if kind is tuple or kind is list:
+        parts = value
+    elif isinstance(value, Tensor):
+        return [value]
+    else:
+        parts = (value if kind is dict else _list_parts(value)[0]).values()
+    for x in parts:
+        if type(x) in _EMPTY:
+            continue
+        if isinstance(x, Tensor):
+            found.append(x)
+        elif depth > 1:
+            found += list_tensors(x, depth - 1)
     return found
