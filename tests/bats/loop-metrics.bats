@@ -43,3 +43,8 @@ verdict="no difference found"
     script_shares 1:1
     verdict="not checked, because the script has used a cached value" shares 2 rare
 }
+
+# bats test_tags=extra
+@test "a worker that enters later sends its outputs, too" {
+    replaces accuracy
+}

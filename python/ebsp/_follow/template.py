@@ -21,6 +21,13 @@ _LARGE = 1 << 16  # numbers in an output
 
 
 def find_tensors(x: Any) -> list[Tensor]:
+    """Each call needs it several times, so the usual types come first."""
+    if isinstance(x, Tensor):
+        return [] if x.is_nested else [x]
+    if isinstance(x, (tuple, list, dict)):
+        return [y for part in (x.values() if isinstance(x, dict) else x)
+                if part is not None and type(part) not in (int, float)
+                for y in find_tensors(part)]
     return [y for y in _nested.find(x, torch.is_tensor) if not y.is_nested]
 
 

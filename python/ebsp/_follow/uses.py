@@ -156,8 +156,8 @@ class Uses:
 
     # ---- the leaves of a turn ----
 
-    def _take(self, is_made_up: bool, puts: bool, true_ones: Collection[int],
-              name: str, x: Any) -> Any:
+    def _take(self, is_made_up: bool, is_foreign: bool,
+              true_ones: Collection[int], name: str, x: Any) -> Any:
         turn, is_tensor = self._turn, isinstance(x, Tensor)
         if id(x) in true_ones or isinstance(x, Parameter):
             return x
@@ -171,7 +171,7 @@ class Uses:
         if is_array(x):
             self._bytes[name] = (x.numel() * x.element_size() if is_tensor
                                  else x.nbytes)
-        if puts and name in turn.given and is_tensor == isinstance(
+        if is_foreign and name in turn.given and is_tensor == isinstance(
                 turn.given[name], Tensor):
             return _put(x, turn.given[name])
         if is_tensor:
@@ -182,14 +182,14 @@ class Uses:
             self.varying.add(name)
         return x
 
-    def _visit(self, value: Any, name: str, is_skipped: bool,
-               is_made_up: bool, puts: bool = True,
+    def _visit(self, value: Any, name: str, is_made_up: bool, is_foreign: bool,
                true_ones: Collection[int] = ()) -> Any:
+        """The value `is_foreign` if that of another worker counts."""
         turn = self._turn
-        if not (turn.wanted or self._compares or turn.watches and is_skipped):
+        if not (turn.wanted or self._compares or turn.watches and is_foreign):
             return value
-        return leaves.visit(value, name,
-                            partial(self._take, is_made_up, puts, true_ones))
+        return leaves.visit(value, name, partial(self._take, is_made_up,
+                                                 is_foreign, true_ones))
 
     # ---- mini-batches ----
 
@@ -217,8 +217,8 @@ class Uses:
                 self._shapes_vary |= shapes != self._first.setdefault(_SHAPES,
                                                                       shapes)
                 self._judge_sizes()
-            return self._visit(batch, _BATCH, is_skipped, is_cached,
-                               is_cached or may_differ)
+            return self._visit(batch, _BATCH, is_cached,
+                               is_cached or is_skipped and may_differ)
 
     # ---- calls ----
 
@@ -245,8 +245,8 @@ class Uses:
 
     @property
     def is_in_metric(self) -> bool:
-        return self._turn.watches and any(id(x.callee) in self._metrics
-                                          for x in self._calls[-1:])
+        return bool(self._metrics and self._turn.watches and self._calls
+                    and id(self._calls[-1].callee) in self._metrics)
 
     def note_loss(self, x: Tensor) -> None:
         """It gets its true value in any case."""
@@ -267,14 +267,16 @@ class Uses:
             flows.show()
 
     def _take_output(self, call: _Call, output: Any, is_skipped: bool) -> Any:
-        flows, mark = self.flows, self.flows.find(call.inputs)
-        if mark and self.is_in_metric:
-            flows.use(mark)
-        elif call.name and not self.is_in_metric:
+        flows, is_metric = self.flows, self.is_in_metric
+        is_named = bool(call.name) and not is_metric
+        mark = None if is_named and is_skipped else flows.find(call.inputs)
+        if is_named:
             flows.note_output(output)
             is_skipped |= bool(mark and mark.is_made_up)
             return self._visit(output, call.name, is_skipped, is_skipped,
-                               true_ones=call.losses)
+                               call.losses)
+        if mark and is_metric:
+            flows.use(mark)
         elif mark:
             for x in leaves.list_tensors(output):
                 if not isinstance(x, Parameter):

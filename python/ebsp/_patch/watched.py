@@ -81,7 +81,7 @@ def wrap_compiler() -> None:
             return _observers[-1].operate(compiled, args, options)
 
         frames = sys.modules.get("torch._dynamo.eval_frame")
-        getattr(frames, "skip_code", id)(call.__code__)
+        getattr(frames, "skip_code", id)(getattr(call, "__code__"))
         return call
 
     names.wrap(torch, "compile", make)
