@@ -15,6 +15,15 @@ from torch.utils.data import DataLoader, TensorDataset
 from own_loops import EPOCHS, Network, Samples, X, Y, load, make, run
 
 
+class Record(dict):
+    pass
+
+
+@dataclasses.dataclass(frozen=True)
+class Output:
+    parts: dict
+
+
 def train(each, parts=None, loader=None, n=4, epochs=1):
     """`each` makes a pass. What it returns becomes a part of the result."""
     model, opt = parts or make()
@@ -111,10 +120,6 @@ def in_module():
 
 def nested():
     """A number of Python is among the outputs."""
-    @dataclasses.dataclass(frozen=True)
-    class Output:
-        parts: dict
-
     def each(model, x, y):
         scores, mean = model(x).parts["scores"]
         F.cross_entropy(scores, y).backward()
@@ -122,6 +127,21 @@ def nested():
 
     return train(each, wrap(lambda x: Output({
         "scores": (x, x.mean().item())})))
+
+
+def in_attributes():
+    """Its outputs are items and attributes, as in transformers."""
+    def each(model, x, y):
+        output = model(x, y)
+        (output.loss / 4).backward()
+        return [output.loss.item(), output.scores.max().item()]
+
+    def describe(scores, y):
+        output = Record(loss=F.cross_entropy(scores, y), scores=scores)
+        vars(output).update(output)
+        return output
+
+    return train(each, wrap(describe))
 
 
 def by_hand():

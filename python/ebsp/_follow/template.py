@@ -84,9 +84,15 @@ class _Writer(pickle.Pickler):
         super().__init__(file, pickle.HIGHEST_PROTOCOL)
         self._is_output = is_output
         self.parts: list[Any] = []
+        self._numbers: dict[int, tuple[int, Tensor]] = {}  # by id
 
     def persistent_id(self, x: Any) -> int | None:
+        """A tensor stays one object, if the value has it in several places. An
+        output of transformers has its loss as an item and as an attribute."""
+        if id(x) in self._numbers:
+            return self._numbers[id(x)][0]
         if isinstance(x, Tensor) and not isinstance(x, torch.nn.Parameter):
+            self._numbers[id(x)] = len(self.parts), x
             x = _KeptTensor(x, self._is_output)
         elif not (callable(x) or isinstance(x, Tensor)):
             return None
@@ -98,11 +104,13 @@ class _Reader(pickle.Unpickler):
     def __init__(self, data: bytes, parts: list[Any],
                  shapes: Mapping[int, Sequence[int]]) -> None:
         super().__init__(io.BytesIO(data))
-        self._parts, self._shapes = parts, shapes
+        self._parts, self._shapes = list(parts), shapes
 
     def persistent_load(self, number: Any) -> Any:
         x = self._parts[number]
-        return x.make(self._shapes) if isinstance(x, _KeptTensor) else x
+        if isinstance(x, _KeptTensor):
+            x = self._parts[number] = x.make(self._shapes)
+        return x
 
 
 class Template:
