@@ -19,7 +19,7 @@ verdict="no difference found"
 # bats test_tags=extra
 @test "so are other counts and terms, with three workers, torchmetrics and torch.compile" {
     shares 3 accuracy in_tensor in_attributes by_hand labels tokens penalty augmented \
-        of_library compiled
+        plain_values of_library compiled
 }
 
 # bats test_tags=extra

@@ -185,6 +185,20 @@ def tokens():
         collate_fn=lambda x: [y.clone() for y in x[0]]))
 
 
+def plain_values():
+    """Its mini-batches have a number, texts and a large array."""
+    def collate(rows):
+        x, y = map(torch.stack, zip(*rows))
+        return x, y, {"n": int(y.sum()), "names": ["a" * k for k in y],
+                      "array": x.numpy().repeat(200)}
+
+    def each(model, x, y, rest):
+        compute(model, x, y)
+        return [rest["n"], len(rest["names"][0]), float(rest["array"][0])]
+
+    return train(each, loader=load(collate_fn=collate))
+
+
 def augmented():
     """The processes of each loader draw other labels. The outputs have them,
     too, so the result is 0 whenever both belong together."""

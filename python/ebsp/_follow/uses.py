@@ -28,6 +28,7 @@ _BATCH, _SHAPES = "batch", "batch shapes"  # names
 # A script collects tensors if it has some from so many earlier turns. Beyond
 # the first turns that is only a limit, since each later read is noticed.
 _FEW_TURNS, _MANY_TURNS = 2, 64
+_LARGE = 1 << 12  # bytes of an array that is loaded, and does not travel
 
 
 @dataclass
@@ -88,6 +89,7 @@ class Uses:
         self._metrics: weakref.WeakValueDictionary[int, Module] = (
             weakref.WeakValueDictionary())
         self._shapes_vary = False  # of the mini-batches
+        self._has_large_arrays = False  # of NumPy, in them
         self._rows = 0
         # What the script has asked of these shapes, and whether it was cached.
         self._sizes: dict[Any, bool] = {}
@@ -136,20 +138,21 @@ class Uses:
 
     @property
     def needs_outputs(self) -> bool:
-        return any(not x.startswith(_BATCH) for x in self.used)
+        return any(not x.startswith(_BATCH) for x in self.used | self.varying)
 
     @property
     def needs_loads(self) -> bool:
         """The labels come with the outputs, because the processes of another
         loader may augment them in another way. But they fit into a cached
         batch only if all mini-batches have the same shapes."""
-        return bool(self.used) and (self._shapes_vary
-                                    or not self.needs_outputs)
+        return self._has_large_arrays or bool(self.used) and (
+            self._shapes_vary or not self.needs_outputs)
 
     def list_wanted(self) -> list[str]:
         """What the worker that computes a turn should note of it."""
-        tensors = self.used | {_SHAPES} if self.needs_outputs else set()
-        return sorted(self.varying | tensors)
+        if self.used and self.needs_outputs:
+            return sorted({*self.varying, *self.used, _SHAPES})
+        return sorted(self.varying)
 
     def count_bytes(self) -> int:
         return sum(self._bytes.get(x, 0) for x in self.list_wanted())
@@ -177,6 +180,8 @@ class Uses:
         if is_tensor:
             self.flows.mark(x, Mark(frozenset([name]), self._number,
                                     is_made_up))
+        elif is_array(x) and x.nbytes > _LARGE and name.startswith(_BATCH):
+            self._has_large_arrays = True
         elif self._compares and (is_array(x) or self._first.setdefault(
                 name, copy.copy(x)) != x):
             self.varying.add(name)
@@ -195,6 +200,12 @@ class Uses:
 
     def forget_given(self) -> None:
         self._turn.given = {}
+
+    def lacks_plain_values(self) -> bool:
+        """Whether a cached batch would keep some that are not true."""
+        return self._turn.watches and any(
+            x.startswith(_BATCH) and x not in self._turn.given
+            for x in self.varying)
 
     def fits(self, batch: Any) -> bool:
         """Whether it has the shapes for which the given values are true."""

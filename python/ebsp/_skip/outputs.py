@@ -106,8 +106,6 @@ class Outputs:
             turn.given = given or {}
             if given is None and (turn.observes or uses.needs_outputs):
                 role = Role.LEARNS
-            self.has_made_up_values |= role is Role.SKIPS and (
-                given is None and bool(uses.varying))
         elif may_skip and role is Role.COMPUTES and not group.leads:
             turn.wanted, self._own[batch] = self._wanted, turn
         if may_skip and role is Role.SKIPS:
@@ -150,7 +148,8 @@ class Outputs:
         """Whether this worker must load the mini-batches that it skips."""
         uses = self._uses
         return self._group.leads and (
-            self._is_new() or uses.needs_loads or uses.needs_outputs and (
+            self._is_new() or uses.needs_loads
+            or bool(uses.used or uses.varying) and (
                 self._run.local.is_on or uses.count_bytes() > self._allowed))
 
     def close_window(self) -> None:

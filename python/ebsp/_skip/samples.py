@@ -229,7 +229,8 @@ class Samples(samples.Samples):
     def _make_true(self, drawn: Drawn, batch: Any) -> Any:
         """A loop that reads ahead gets no cached batch while it is live."""
         loop, uses = self._loop, self._loop.calls.uses
-        if self._has_cached and not uses.fits(batch):
+        if self._has_cached and (uses.lacks_plain_values()
+                                 or not uses.fits(batch)):
             self._has_cached = False
             batch = super()._give(drawn)
         if not uses.fits(batch):
