@@ -123,13 +123,21 @@ verdict="no difference found"
 # bats test_tags=extra
 @test "a worker may rest until the end, and the lead may hand over" {
     local who
-    alone counted
+    alone accumulating
     for who in 0 1; do
         rm -rf run out
         expect 0 run -r run -n 2 -p "$restless:rest=6,who=$who" "${command[@]}"
         stderr_has "it rests"
         equals_alone
     done
+}
+
+# bats test_tags=extra
+@test "a lead whose script reads tensors does not hand over to one that has skipped passes" {
+    alone counted
+    expect 0 run -r run -n 2 -p "$restless:rest=6,who=0" "${command[@]}"
+    equals_alone
+    json_true <(jq -s . run/events.jsonl) 'all(.[] | select(.leads); .rank == 0)'
 }
 
 @test "a loop that a skipped pass misleads goes on with split calls before harm is done" {

@@ -24,6 +24,7 @@ from . import readings
 from .repeats import Repeats
 from .sizes import Shapes, Sizes
 from .template import Template, find_tensors, keep
+from .uses import Uses
 
 _FEW = 16  # numbers in an output such as the terms of a loss
 
@@ -86,6 +87,7 @@ class Calls:
         self._is_obstructed = self._skips = False  # the turn in hand
         self.types: set[torch.dtype] = set()  # of the outputs that were kept
         self.repeats = Repeats()
+        self.uses = Uses()
         self.begin_batch()
 
     def begin_batch(self, skips: bool = False, keeps: bool = False,
@@ -140,10 +142,11 @@ class Calls:
             if self.is_inside:  # as in a reentrant checkpoint
                 own(*args, **options)
                 return
-            backward(partial(own, *args, **options),
-                     args[0] if args else options.get("tensors"),
-                     any([*args[2:4], options.get("retain_graph"),
-                          options.get("create_graph")]))
+            with self.uses.flows.hidden():
+                backward(partial(own, *args, **options),
+                         args[0] if args else options.get("tensors"),
+                         any([*args[2:4], options.get("retain_graph"),
+                              options.get("create_graph")]))
 
         loops.wrap_calls(self)
         loops.wrap_differentiation(self._differentiate)
@@ -154,6 +157,7 @@ class Calls:
     def enter(self, callee: Any, inputs: Any) -> tuple[Any] | None:
         if not readings.is_of_loop():
             return None
+        self.uses.enter(inputs)
         is_model, tensors = _has_weights(callee), find_tensors(inputs)
         has_gradient = torch.is_grad_enabled()
         place: tuple[Any, ...] = (
@@ -176,12 +180,15 @@ class Calls:
             owner.note_arguments(tensors)
         self._pending.add(place)
         shapes = _list_shapes(tensors)
+        line = place[0][0][1] if place[0] else 0
+        skips = self.uses.identify(callee, line if is_known else None) and (
+            self._skips)
         if is_known:
             self._n_calls += 1
-            if self._skips and (make := self._find_output(place, shapes)):
+            if skips and (make := self._find_output(place, shapes)):
                 return (self._use_cached(make(), tensors),)
-            self.has_missed |= self._skips
-            if self._skips and is_model:
+            self.has_missed |= skips
+            if skips and is_model:
                 self._obstacle = type(callee).__name__
                 self._is_obstructed = True
             self._scope.enter_context(owner.seeded(self._n_calls))
@@ -194,9 +201,10 @@ class Calls:
         """A module without weights may be a metric, which counts its calls."""
         if isinstance(callee, Module) and not _has_weights(callee):
             return None
-        if output := self.repeats.find(callee, place, inputs):
-            self.leave(list(output))
-        return output
+        if not (found := self.repeats.find(callee, place, inputs)):
+            return None
+        self.leave(outputs := list(found))
+        return (outputs[0],)
 
     def _find_output(self, place: Hashable,
                      shapes: Shapes) -> Callable[[], Any] | None:
@@ -212,8 +220,11 @@ class Calls:
         return None
 
     def leave(self, outputs: list[Any]) -> None:
-        if not readings.is_of_loop():
-            return
+        if readings.is_of_loop():
+            self._end_call(outputs)
+            self.uses.leave(outputs, self._skips)
+
+    def _end_call(self, outputs: list[Any]) -> None:
         running, self._running, self.is_inside = self._running, None, False
         self._scope.close()
         self.repeats.learn(outputs)
@@ -236,13 +247,15 @@ class Calls:
         """A module that makes a backward pass itself is never skipped."""
         if self._running:
             self._pending.discard(self._running[0])
-            self.leave([])
+            if readings.is_of_loop():
+                self._end_call([])
 
     def _use_cached(self, output: Any, inputs: list[Tensor]) -> Any:
         self.has_skipped = True
         self._inputs += [x for x in inputs if x.requires_grad]
         self._note_losses(output)
-        return output
+        self.uses.leave(outputs := [output], True)
+        return outputs[0]
 
     def _note_losses(self, output: Any, scale: float = 1.0) -> None:
         """In a skipped pass they get their true values, if these are known.
@@ -251,9 +264,11 @@ class Calls:
             if not (x.is_floating_point() and (x.dim() == 0 or x.dim() == 1
                     and self._rows != len(x) <= _FEW)):
                 continue
+            self.uses.note_loss(x)
             if not self._skips:
                 self.losses.append(x.detach().flatten() / scale)
-            elif len(true := next(self._true_losses, ())) == x.numel():
+            elif len(true := next(self._true_losses, ())) == x.numel() and (
+                    not self.uses.is_in_metric):
                 x.data = x.new_tensor([scale * y for y in true]).view(x.shape)
 
     # ---- the backward pass ----
@@ -285,9 +300,13 @@ class Calls:
     def _differentiate(self, own: Any, outputs: Any, inputs: Any, *args: Any,
                        **options: Any) -> Any:
         """Wraps torch.autograd.grad. Scripts divide by its result."""
-        if self.has_skipped and not self.is_inside and any(
-                x.numel() == 0 for x in list_leaves(find_tensors(outputs))):
-            return tuple(map(torch.ones_like, inputs if isinstance(
-                inputs, Iterator) else as_list(inputs)))
-        with self.unwatched():
+        if self.is_inside or not readings.is_of_loop():
             return own(outputs, inputs, *args, **options)
+        with self.uses.flows.hidden(), self.unwatched():
+            if self.has_skipped and any(x.numel() == 0 for x in list_leaves(
+                    find_tensors(outputs))):
+                gradients = tuple(map(torch.ones_like, inputs if isinstance(
+                    inputs, Iterator) else as_list(inputs)))
+            else:
+                gradients = own(outputs, inputs, *args, **options)
+            return self.uses.take_gradients(gradients, self._skips)

@@ -16,6 +16,7 @@ from typing import Any, Callable, NamedTuple, Protocol
 from .. import _abi
 from .._client.client import Client
 from .._digest import digest
+from .._error import PACKAGE
 from .._patch import reads
 from .._script import describe_line, get_module, is_library
 from .pages import Reader, Writer
@@ -25,8 +26,9 @@ _TURNS = 1 << 40  # the numbers of pages that each training has
 _SMALL_BYTES, _LARGE_LIMIT = 256, _abi.JOURNAL_LIMIT * 3 // 4
 _ENTRY_BYTES = 20
 CALLS_AGAIN, GENERATORS = range(2)  # the keys of what is no read
-# These parts of PyTorch read for their caller, and hand the numbers on.
-_RELAYS = "torch.optim.lr_scheduler", "torch.amp.grad_scaler"
+# These modules read for their caller, and hand the numbers on.
+_RELAYS = {"torch.optim.lr_scheduler", "torch.amp.grad_scaler",
+           f"{PACKAGE}._patch.watched", f"{PACKAGE}._follow.flows"}
 
 _trainings = itertools.count()
 

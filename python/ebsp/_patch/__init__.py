@@ -9,6 +9,7 @@ the package uses only public interfaces.
     losses.py       the functions below cross_entropy and nll_loss
     loops.py        iterators and calls of modules, in an unchanged script
     reads.py        the methods that give the numbers of a tensor to Python
+    watched.py      tensors that report their uses, and compiled functions
     ddp.py          DistributedDataParallel and loaders, for `ebsp run --ddp`
     launchers.py    torchrun and `accelerate launch` in the command
     safetensors.py  the saving of its files

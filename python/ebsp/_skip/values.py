@@ -35,7 +35,7 @@ class Values:
         self._has_missed = False  # a read
         self._lacks: list[Lack] = []
         self._has_lead_part = self._has_missed_lead_part = False
-        self._has_skipped = False  # passes of the lead, as a member
+        self._have_others_skipped = False
         self._lead = -1  # at the last boundary between two steps
         run.group.call_on_taking_lead(self._judge_lead)
 
@@ -46,7 +46,7 @@ class Values:
 
     @property
     def _is_misled(self) -> bool:
-        return self._has_skipped and self._journal.has_reads
+        return self._loop.has_made_up_values and self._journal.has_reads
 
     def are_false(self) -> bool:
         return bool(self._has_missed or self._lacks or self._is_misled)
@@ -74,10 +74,10 @@ class Values:
     def end_batch(self) -> None:
         group, is_live = self._group, self._run.membership.is_live
         self._journal.end_turn(is_live, group.leads)
-        if self._loop.has_shared_window:
-            self._has_skipped |= is_live and not group.leads
-            if self._journal.has_reads:  # the others have read false losses
-                group.keep_lead()
+        self._have_others_skipped |= (is_live and group.size > 1
+                                      and self._loop.may_skip())
+        if self._have_others_skipped and self._journal.has_reads:
+            group.keep_lead()  # they may have read false losses
 
     def begin_batch(self) -> None:
         self._journal.begin_turn(self._loop.batch)
@@ -166,6 +166,6 @@ class Values:
             group.judge(_abi.REPORT_SAME,
                         f'the script\'s variable "{lack.variable}"'
                         if lack.variable else "the script's own tensors")
-        if self._has_skipped:
+        if self._loop.has_made_up_values:
             group.judge(_abi.REPORT_SAME, "what the lead's script has added up "
                         "in tensors while it skipped passes")
