@@ -94,7 +94,10 @@ work_of() { sed -n 's/.*work: //p' "$1" | head -n 1; }
     release
     finish "$run"
     cat log
-    diff <(ls alone) <(ls out)
+    prints_as_alone
+    # Only the lost lead had the tensors of its best score and weights.
+    grep 'not checked, .*has not got its variable "kept" back' log
+    paste alone/best-2 out/best-2* | awk 'NF != 2 || ($1 - $2) ^ 2 > 1e-10 { exit 1 }'
 }
 
 # bats test_tags=extra

@@ -261,7 +261,7 @@ class Loop(loop.Loop):
             before = looks and generators.save()
             yield
             if looks and not are_equal(before, generators.save()):
-                self.has_drawn = True
+                self.has_drawn |= self._membership.is_live
                 if is_compared and number:
                     self.agreement.note_draws()
                 elif is_compared:
