@@ -239,12 +239,15 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_output/outputs.py \
 	python/ebsp/_output/overtime.py \
 	python/ebsp/_output/results/__init__.py \
+	python/ebsp/_output/results/beside.py \
 	python/ebsp/_output/results/caches.py \
 	python/ebsp/_output/results/drafting.py \
 	python/ebsp/_output/results/drafts.py \
 	python/ebsp/_output/results/folders.py \
 	python/ebsp/_output/results/found.py \
 	python/ebsp/_output/results/journal.py \
+	python/ebsp/_output/results/reports.py \
+	python/ebsp/_output/results/scopes.py \
 	python/ebsp/_output/results/scratch.py \
 	python/ebsp/_output/results/start.py \
 	python/ebsp/_output/results/training.py \

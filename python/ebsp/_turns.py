@@ -19,7 +19,7 @@ import time
 import traceback
 import zlib
 from collections import Counter
-from typing import Any, ContextManager, Iterator
+from typing import Any, Callable, ContextManager, Iterator
 
 from ._script import name_line
 
@@ -30,6 +30,7 @@ _LOOK_SECONDS = 0.05
 _TELL_SECONDS = 1  # for an agent to make room for a message
 _LOOKS_FOR_SHOWN = 200  # worker 0 may never come to the block
 _MAX_MARKS = 32  # an older block is again run by one worker first
+_PID = os.getpid()
 
 held: list[socket.socket] = []
 _marks: list[socket.socket] = []
@@ -49,7 +50,7 @@ def give_up() -> None:
             copy.held.pop().close()
 
 
-def _make_address(what: str) -> str:
+def make_address(what: str) -> str:
     return f"\0ebsp-{os.getuid()}-{os.getenv(_RUN)}-{what}"
 
 
@@ -71,18 +72,18 @@ def _mark_done(block: str) -> None:
         _marks.pop(0).close()
     with contextlib.suppress(OSError):  # another worker has the mark
         _marks.append(_open())
-        _marks[-1].bind(_make_address(block))
+        _marks[-1].bind(make_address(block))
 
 
 def _is_marked(what: str) -> bool:
     with _open() as probe:
-        return probe.connect_ex(_make_address(what)) == 0
+        return probe.connect_ex(make_address(what)) == 0
 
 
 def _tell_agent(doing: str = "") -> None:
     with _open() as sender, contextlib.suppress(OSError):
         sender.settimeout(_TELL_SECONDS)
-        sender.connect(_make_address(f"place-{os.getenv('EBSP_RANK')}"))
+        sender.connect(make_address(f"place-{os.getenv('EBSP_RANK')}"))
         sender.send(os.fsencode(doing))
 
 
@@ -90,7 +91,7 @@ def _try_lock() -> bool:
     """Where the system has no such lock, the worker goes on without it."""
     held.append(lock := _open())
     try:
-        lock.bind(_make_address("turn"))
+        lock.bind(make_address("turn"))
         # A worker looks for locks before it awaits the lead.
         fcntl.flock(lock, fcntl.LOCK_EX)
     except OSError as error:
@@ -107,9 +108,11 @@ def _expects_shown_worker() -> bool:
 
 
 def holds_lock() -> bool:
-    """The lead may be waiting for a lock on a file."""
+    """The lead may be waiting for a lock on a file. A fork keeps the process
+    waiting that it has come from."""
     with contextlib.suppress(OSError), open("/proc/locks") as locks:
-        return any(line.split()[4] == str(os.getpid()) for line in locks)
+        return any(line.split()[4] in (str(os.getpid()), str(_PID))
+                   for line in locks)
     return False
 
 
@@ -118,19 +121,25 @@ def is_before_join() -> bool:
     return _is_marked(f"place-{os.getenv('EBSP_RANK')}")
 
 
-def await_shown_worker(is_brief: bool) -> bool:
+def await_shown_worker(is_brief: bool, may_go_on: Callable[[], bool]) -> bool:
     """Waits until worker 0 has come to its join, if it is on this machine.
-    False if that worker might wait for this one."""
-    if _is_marked("shown"):
-        if _INSIDE in os.environ or holds_lock():
-            return False
-        _tell_agent(f"it lets worker 0 go first at {name_line()}")
+    False if `may_go_on` before that, or if worker 0 might wait for this one.
+    """
+    if not _is_marked("shown"):
+        return True
+    if may_go_on() or _INSIDE in os.environ or holds_lock():
+        return False
+    _tell_agent(f"it lets worker 0 go first at {name_line()}")
+    try:
         for _ in range(_LOOKS_FOR_SHOWN if is_brief else sys.maxsize):
+            time.sleep(_LOOK_SECONDS)
             if not _is_marked("shown"):
                 break
-            time.sleep(_LOOK_SECONDS)
+            if may_go_on():
+                return False
+        return True
+    finally:
         _tell_agent()
-    return True
 
 
 def _await_turn(block: str, only_first: bool) -> None:

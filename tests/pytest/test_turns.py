@@ -87,7 +87,7 @@ def test_worker_0_is_waited_for_but_only_once_in_vain(monkeypatch):
 def test_the_agent_hears_of_the_block_until_it_is_left(monkeypatch):
     monkeypatch.setenv("EBSP_RANK", "0")
     with _turns._open() as agent:
-        agent.bind(_turns._make_address("place-0"))
+        agent.bind(_turns.make_address("place-0"))
         agent.setblocking(False)
         with pytest.raises(KeyError), main_process_first():
             line = f"test_turns.py:{sys._getframe().f_lineno - 1}"

@@ -7,6 +7,9 @@ import os
 import re
 import sys
 import traceback
+from pathlib import Path
+from types import FrameType
+from typing import Iterator
 
 from ..._script import get_module, is_users
 from ..earlier import CACHES
@@ -24,6 +27,11 @@ _MAKERS = re.compile(
     r"|torch\.hub|torchvision\.datasets|urllib\.request)\b"
     r"|huggingface_hub\..*download:|datasets\..*:map$|(tar|zip)file:extract")
 _SEEKERS = "importlib.metadata", "inspect", "linecache", "gettext"
+_SPELLERS = os.path.realpath.__code__, Path.resolve.__code__
+
+
+def _walk_frames() -> Iterator[FrameType]:
+    return (frame for frame, _ in traceback.walk_stack(sys._getframe(1)))
 
 
 def is_below(path: str, folder: str) -> bool:
@@ -37,21 +45,25 @@ def has_path(path: str) -> bool:
         if is_below(path, folder) and not is_below(START, folder):
             return True
     rest = "/" + os.path.relpath(path, START)
-    return bool(_SYSTEM.match(path) or _NAMES.search(rest)
+    return bool(is_of_system(path) or _NAMES.search(rest)
                 or any(part in f"{rest}/" for part in CACHES))
 
 
+def is_of_system(path: str) -> bool:
+    return bool(_SYSTEM.match(path))
+
+
 def is_seeking_installed() -> bool:
-    """Whether the caller looks for a package, a source file or a translation.
-    Launchers do so before they start the script."""
-    return any(get_module(frame) in _SEEKERS
-               for frame, _ in traceback.walk_stack(sys._getframe()))
+    """Whether the caller looks for a package, a source file or a translation,
+    or only spells out a path. Launchers do so before they start the script."""
+    return any(get_module(frame) in _SEEKERS or frame.f_code in _SPELLERS
+               for frame in _walk_frames())
 
 
 def is_importing() -> bool:
     """Whether the caller is a library that is being imported."""
     return next((get_module(frame) != "__main__" and not is_users(frame)
-                 for frame, _ in traceback.walk_stack(sys._getframe())
+                 for frame in _walk_frames()
                  if frame.f_code.co_name == "<module>"), False)
 
 
@@ -61,9 +73,8 @@ def is_being_filled() -> bool:
     return is_importing() or any(
         _MAKERS.match(f"{get_module(frame)}:{frame.f_code.co_name}")
         and not is_users(frame)
-        for frame, _ in traceback.walk_stack(sys._getframe()))
+        for frame in _walk_frames())
 
 
 def is_making_temporary() -> bool:
-    return any(get_module(frame) == "tempfile"
-               for frame, _ in traceback.walk_stack(sys._getframe()))
+    return any(get_module(frame) == "tempfile" for frame in _walk_frames())

@@ -7,6 +7,7 @@ import contextlib
 import importlib
 import os
 import socket
+import sys
 import threading
 import time
 from typing import Any, Callable, ContextManager
@@ -16,16 +17,16 @@ from ..._process import has_left_training, tells_workers_apart
 from ..claims import is_on_local_disk
 from . import scratch, twins
 from .caches import is_below
+from .reports import TICK
 from .start import start, view
 
-_TICK = 0.02  # seconds by which the time of a file may lag behind the clock
 _MOST_KEPT = 1000  # drafts of earlier steps whose sizes are added up
 
 
 def _describe_home() -> dict[str, Any]:
     """Where this worker would put the results."""
     host, folder = socket.gethostname(), scratch.START
-    return {"host": host, "folder": folder, "since": time.time() - _TICK,
+    return {"host": host, "folder": folder, "since": time.time() - TICK,
             "identity": twins.identify(folder)
             + host * is_on_local_disk(folder),
             "names": twins.describe(
@@ -69,9 +70,14 @@ class Drafting:
     def await_turn(self, path: str, is_model: bool) -> None:
         if self._is_script():
             self._switch()
+        self._follow()
 
     def _count_steps(self) -> int:
         raise NotImplementedError
+
+    def _find_first_unseen(self) -> int:
+        """The script sees what the run has made before this step."""
+        return self._count_steps()
 
     def _warn(self, text: str) -> None:
         raise NotImplementedError
@@ -83,10 +89,30 @@ class Drafting:
     def _tell_gap(self, what: str) -> None:
         self._warn(f"the results of the run lack {what}")
 
+    # ---- what the script sees ----
+
+    def _follow(self) -> None:
+        """A script that asks for its rank may wait for the lead's files, and
+        a fork does not learn of the steps."""
+        start.found.follow(
+            sys.maxsize if self._is_apart or self._pid != os.getpid()
+            else self._find_first_unseen())
+
+    def note_look(self, name: str, reads: bool) -> None:
+        self._follow()
+
+    def lags(self) -> bool:
+        return self._pid == os.getpid() and self.is_draft()
+
+    def review(self, name: str, reads: bool) -> None:
+        self._follow()
+
     # ---- drafts ----
 
     def _begin_drafting(self) -> None:
         self._has_joined = True
+        with view.plain():
+            self._follow()
         self._switch()
 
     def _is_script(self) -> bool:
@@ -102,15 +128,16 @@ class Drafting:
             self._begin_step()
             if "w" not in self._fresh.setdefault(path, "") and mode:
                 self._fresh[path] = mode
-        elif mode != "d" or not os.path.lexists(path):
-            start.note_real_change(path)
+        elif mode != "d" if os.path.lexists(path) else mode:
+            start.note_real_change(path, self._count_steps())
 
     def _begin_step(self) -> None:
         """Drafts that are open or appended to are never dropped."""
         if self._step == (step := self._count_steps()):
             return
         fresh, self._fresh, self._step = self._fresh, {}, step
-        if new := [x for path, mode in fresh.items() if mode == "wb"
+        if new := [x for path, mode in fresh.items()
+                   if mode in ("wb", "xb")
                    for x in view.drafts.list_paths(path)]:
             held = {path for _, path in view.drafts.list_open()}
             self._older = view.drafts.trim([
@@ -134,7 +161,7 @@ class Drafting:
             view.drafts.flush()
             for path in dict.fromkeys(paths):
                 if not os.path.isdir(path):
-                    start.note_real_change(path)
+                    start.note_real_change(path, self._count_steps())
                 view.drafts.publish(path)
 
     # ---- one folder for all ----
@@ -142,6 +169,7 @@ class Drafting:
     def _adopt(self, home: dict[str, Any]) -> None:
         self._home, drafts = home, view.drafts
         with view.plain(), self._unwatched():
+            start.meet()
             made = start.list_repeated()
             for name, leads in twins.find(self._own["names"],
                                           home["names"]).items():

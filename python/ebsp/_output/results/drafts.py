@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import fcntl
+import heapq
 import os
 import shutil
 import tempfile
@@ -18,6 +19,7 @@ from typing import IO, Any, Callable, Iterator
 from ..outputs import identify, list_outputs, redirect
 from . import scratch
 
+BEFORE_JOIN = -1  # stands for a step
 _MOST_LINKS = 40  # in a path, as in Linux
 _MOST_BYTES = 1 << 30  # of earlier steps' drafts that have a real file
 
@@ -45,8 +47,11 @@ class Drafts:
     def __init__(self) -> None:
         self._root = f"{scratch.FOLDER}/{os.getpid()}"
         self._names: set[str] = set()  # all parts of the paths that differ
-        # Until they change, or with None until they are revealed.
-        self._removed: dict[str, tuple[int, ...] | None] = {}
+        self._removed: dict[str, tuple[int, ...]] = {}  # until they change
+        # The run has made these after a step that the script has yet to leave.
+        self._veiled: dict[str, int] = {}
+        self._due: list[tuple[int, str]] = []  # the same as a heap
+        self.n_veils = 0  # so far
         self.aliases: dict[str, str] = {}
         self.logs: set[str] = set()  # files that the script may keep open
         self.files: weakref.WeakSet[IO[Any]] = weakref.WeakSet()  # of these
@@ -76,26 +81,59 @@ class Drafts:
         return path
 
     def is_removed(self, path: str) -> bool:
-        return path in self._removed and self._removed[path] in (
-            None, identify(path))
+        return path in self._removed and self._removed[path] == identify(path)
+
+    def has_changed(self, path: str) -> bool:
+        return self.is_removed(path) or lexists(self._root + path)
+
+    def is_veiled(self, path: str) -> bool:
+        return path in self._veiled and not lexists(self._root + path)
 
     def find(self, path: str) -> str:
         """Where the script reads this path."""
         if path.rpartition("/")[2] not in self._names:
             return path
         draft = self._root + path
-        return draft if self.is_removed(path) or lexists(draft) and not (
-            is_folder(draft) and isdir(path)) else path
+        if self.is_removed(path) or self.is_veiled(path):
+            return draft
+        return draft if lexists(draft) and not (is_folder(draft)
+                                                and isdir(path)) else path
 
     def covers(self, path: str) -> bool:
         return self.find(path) != path
 
-    def list_folder(self, path: str) -> list[str]:
+    def list_folder(self, path: str, review: Callable[[], None] = lambda: None
+                    ) -> list[str]:
+        """`review` may veil what the lead has added to the real folder."""
         names = os.listdir(self.find(path))
+        review()
         with contextlib.suppress(OSError):
             names += os.listdir(self._root + path)
         return [x for x in dict.fromkeys(names) if x not in self._names
                 or lexists(self.find(os.path.join(path, x)))]
+
+    # ---- what the script cannot have made yet ----
+
+    def veil(self, path: str, step: int = BEFORE_JOIN) -> None:
+        """The script sees the real file only when it has left that step."""
+        if self._veiled.get(path, step - 1) < step:
+            self._note(path)
+            self._veiled[path] = step
+            self.n_veils += 1
+            heapq.heappush(self._due, (step, path))
+
+    def unveil(self, path: str) -> None:
+        self._veiled.pop(path, None)
+
+    def come_to(self, step: int) -> list[str]:
+        """Returns the paths that this unveils."""
+        paths = []
+        while self._due and self._due[0][0] < step:
+            due, path = heapq.heappop(self._due)
+            if self._veiled.get(path) == due:
+                self.unveil(path)
+                paths.append(path)
+        return paths
 
     # ---- changing ----
 
@@ -121,15 +159,16 @@ class Drafts:
         os.makedirs(self.prepare(path), exist_ok=True)
         self._removed.pop(path, None)
 
-    def hide(self, path: str, is_lasting: bool = False) -> None:
-        self._note(path)
-        is_lasting |= self._removed.get(path, ()) is None
-        self._removed[path] = None if is_lasting else identify(path)
-
     def reveal(self) -> None:
         self._removed.clear()
+        self.come_to(BEFORE_JOIN + 1)
 
     def drop(self, path: str) -> None:
+        """The script sees the real file instead."""
+        self.unveil(path)
+        self._discard(path)
+
+    def _discard(self, path: str) -> None:
         self._removed.pop(path, None)
         if is_folder(draft := self._root + path):
             shutil.rmtree(draft)
@@ -137,9 +176,10 @@ class Drafts:
             os.remove(draft)
 
     def remove(self, path: str) -> None:
-        self.drop(path)
+        self._discard(path)
         for real in walk(path):
-            self.hide(real)
+            self._note(real)
+            self._removed[real] = identify(real)
 
     def move(self, source: str, path: str, is_own: bool = False) -> None:
         """With `is_own` the source is real, and nobody else needs it. If it is
@@ -147,9 +187,9 @@ class Drafts:
         if source == path or not lexists(self.find(source)):
             return
         for real in () if is_own else walk(source):
-            if not self.is_removed(real):
+            if not self.covers(real):
                 self.prepare(real, copies=True)
-        self.drop(path)
+        self._discard(path)
         with contextlib.suppress(FileNotFoundError):
             shutil.move(source if is_own else self._root + source,
                         self.prepare(path))
@@ -187,6 +227,17 @@ class Drafts:
                 else:
                     kept.append(path)
         return kept[::-1]
+
+    def renew(self, paths: list[str], copies: bool) -> None:
+        """These drafts give way to their real files. With `copies` the first
+        ones are copied, as the lead may change them ahead of this script."""
+        n_bytes = 0
+        for path in paths:
+            self.drop(path)
+            with contextlib.suppress(FileNotFoundError):
+                n_bytes += os.path.getsize(path)
+                if copies and n_bytes <= _MOST_BYTES:
+                    self.prepare(path, copies=True)
 
     # ---- files that are open ----
 

@@ -2,12 +2,15 @@
 """Which folders get the results of a script in lockstep."""
 from __future__ import annotations
 
+import sys
+from os.path import basename, isfile, islink
 from typing import Any
 
 from ..._process import has_left_training
 from ..._script import name_line
 from ..claims import is_on_local_disk
 from . import scratch
+from .drafting import has_changed
 from .start import view
 from .training import Results
 
@@ -17,10 +20,68 @@ class OneFolder(Results):
 
     _has_neighbour = True  # a successor can go on in the same folder
 
+    def __init__(self, *args: Any) -> None:
+        super().__init__(*args)
+        self._reached = 0  # the last step at which the script was current
+        self._repeated: dict[str, str] = {}  # the modes of drafts since then
+        self._false: set[str] = set()  # such drafts that have no real file
+
     def note_change(self, path: str, mode: str) -> None:
         super().note_change(path, mode)
         if mode not in ("", "d") and not self.is_draft(path):
             self._bind_lead()
+        if "w" in mode or "x" in mode:
+            self._false.discard(path)
+            if not (self._is_current() or self._run.has_trainer):
+                self._repeated[path] = mode
+
+    # ---- a script that repeats steps ----
+
+    def _is_current(self) -> bool:
+        return not self._replays and self._membership.has_current_model()
+
+    def _find_first_unseen(self) -> int:
+        """While a script repeats steps, it sees only its own files of these.
+        But it has none of those that it leaves to the lead."""
+        if self._run.has_trainer:
+            return sys.maxsize
+        if self._is_current():
+            self._reached = self._count_steps()
+            return self._reached + (self._skipped_at == self._reached)
+        return self._reached if self._skipped_at < 0 else sys.maxsize
+
+    def _switch(self) -> None:
+        if self._repeated and self._is_current():
+            with view.plain(), self._unwatched():
+                self._renew_drafts()
+        super()._switch()
+
+    def _renew_drafts(self) -> None:
+        """The tensors that a script saves in repeated steps are not those of
+        these steps. The lead has saved the true ones, and waits now."""
+        drafts, since = view.drafts, self._home.get("since", 0)
+        repeated, self._repeated = self._repeated, {}
+        held = {path for _, path in drafts.list_open()}
+        files = {x: mode for path, mode in repeated.items()
+                 for x in drafts.list_paths(path) if x not in held
+                 and isfile(drafts.find(x)) and not islink(drafts.find(x))}
+        real = [x for x in files if isfile(x) and has_changed(x, since)]
+        self._false.update(x for x in files.keys() - real if "b" in files[x])
+        drafts.renew(real, copies=self.is_draft())
+
+    def note_look(self, name: str, reads: bool) -> None:
+        super().note_look(name, reads)
+        if not (reads and self._is_script() and self._is_current()):
+            return
+        self._switch()
+        path = view.drafts.resolve(name) if self._false else ""
+        if path in self._false and view.drafts.covers(path):
+            self._group.doubt(
+                f'a worker has loaded its own "{basename(path)}" of a '
+                "repeated step", "that of the lead is gone or on another "
+                "machine, so check the model", can_check=False)
+
+    # ---- the first members ----
 
     def on_join(self) -> None:
         view.drafts.reveal()

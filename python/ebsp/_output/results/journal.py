@@ -9,6 +9,7 @@ Anything else may be data, and stays visible.
 from __future__ import annotations
 
 import contextlib
+import copy
 import itertools
 import os
 import re
@@ -33,7 +34,14 @@ class Journal:
         self._read: set[str] = set()
         self._sought: set[str] = set()  # last parts, too
         self._sources: set[int] = set()  # their hashes, for all that was read
+        self.foreign: set[str] = set()  # what other workers may have made
         self.has_backup = False  # it may have made the only copy of something
+
+    def freeze(self) -> Journal:
+        """A copy to read while the script goes on."""
+        frozen = copy.copy(self)
+        frozen.made = self.made.copy()
+        return frozen
 
     def add(self, path: str, mode: str) -> None:
         self.made[path] = mode
@@ -71,7 +79,9 @@ class Journal:
     def _list_if_results(self, top: str) -> list[str]:
         """Binary files count only if a counter or the clock may have named
         their folder, so that the script makes it again."""
-        paths = list(itertools.islice(walk(top), _MOST_PATHS + 1))
+        paths = list(itertools.islice(
+            (x for x in walk(top) if x in self.made or x not in self.foreign),
+            _MOST_PATHS + 1))
         files = [x for x in paths if not is_folder(x)]
         is_named = any(_has_number(x) or basename(x) in self._sought
                        for x in paths if x not in files)

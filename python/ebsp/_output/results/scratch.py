@@ -49,8 +49,9 @@ def tell_results(paths: Iterable[str]) -> None:
     _write(f"results-{RUN}", [START, *paths])
 
 
-def ask_results() -> list[str] | None:
-    """What the worker has told that has gone first in this folder, if any."""
+def ask_results() -> tuple[str, list[str]] | None:
+    """The temporary folder of the worker that has gone first in this folder,
+    if any, and what that has told."""
     with contextlib.suppress(OSError):
         for folder in Path(FOLDER).parent.glob("ebsp-scratch-*"):
             with contextlib.suppress(OSError):
@@ -58,5 +59,5 @@ def ask_results() -> list[str] | None:
                     told = (folder / f"results-{RUN}").read_bytes()
                     start, *paths, _ = os.fsdecode(told).split("\0")
                     if start == START:
-                        return paths
+                        return str(folder), paths
     return None

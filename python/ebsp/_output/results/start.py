@@ -2,72 +2,165 @@
 """The files of a script until it joins.
 
 Nothing shows yet whether a new file is data or a result, so it is real. Worker
-0 goes first, and so gets the names that the script gets alone. The others then
-find its downloads, but not its results. In a process that repeats the start of
-another one, each change to a file that exists is a draft.
+0 goes first at each path, and so gets the names that the script gets alone.
+The others then find its downloads, but not its results. In a process that
+repeats the start of another one, each change to a file that exists is a draft.
 """
 from __future__ import annotations
 
 import contextlib
+import functools
 import os
+import re
 import sys
-from typing import Any
+import threading
+from typing import Any, Callable
 
 from ... import _claim, _command, _process, _turns
 from ..._patch import names
+from .. import audit
 from ..claims import Claims
 from . import caches, scratch
+from .beside import Beside, find_change
+from .drafts import BEFORE_JOIN
 from .found import Found
 from .journal import Journal
+from .reports import Reporter
 from .view import Rule, View
 
 _MOST_CLAIMS = 1000
 
 
+def _is_python(command: Any) -> bool:
+    """Whether it names Python, or a tool that is installed beside that."""
+    folder = os.path.dirname(sys.executable)
+    words = command if isinstance(command, (list, tuple)) else [command]
+    return any(re.fullmatch(r"python[\d.]*", name)
+               or name and folder not in ("/bin", "/usr/bin")
+               and os.path.isfile(os.path.join(folder, name))
+               for word in words for name in map(os.path.basename,
+                                                 os.fsdecode(word).split()))
+
+
 class Start(Rule):
     def __init__(self) -> None:
-        self._journal, self._found = Journal(), Found()
+        self._journal, self.found = Journal(), Found(view.drafts)
+        self._beside = Beside(view.drafts)
+        self._reporter = Reporter(self._journal.foreign)
         self._borrowed: set[str] = set()  # folders of other workers
         self._claims = Claims()
-        self._has_waited = False
+        self._has_waited = _process.leads()  # for the join of worker 0
         self._is_second = False  # worker 0 has gone first in this folder
         self._repeats = _process.is_resumed()
+        self._pid, self._step = os.getpid(), BEFORE_JOIN
+        self._has_looked = self._has_changed = False
+        self._locks: set[str] = set()  # files that lock while they exist
+        self._looked = threading.local()  # at a file of this age
 
-    def _wait(self) -> None:
-        """In a script that asks for its rank, worker 0 may wait for others.
-        """
-        is_apart = _process.tells_workers_apart()
-        if not (_process.leads() or _turns.await_shown_worker(is_apart)):
-            return
-        if not (_process.leads() or is_apart):
-            results = scratch.ask_results()
-            self._is_second = results is not None
-            self._repeats |= self._is_second or _process.is_replacement()
-            for path in results or ():
-                view.drafts.hide(path)
+    def begin(self) -> None:
+        if _process.leads() and os.getenv("EBSP_HOOK_LOCAL_WORKERS") != "1":
+            self._reporter.open(self._list_results, view.plain)
+
+    def end(self) -> None:
+        self._reporter.end()
         self._has_waited = True
 
-    def note_look(self, name: str, reads: bool) -> None:
-        if not (self._has_waited or reads and not os.path.isdir(name)
-                or caches.is_importing() or caches.is_seeking_installed()
-                or caches.has_path(os.path.abspath(name))):
-            self._wait()
-        self._journal.note_look(name, reads)
-        self._restore()
-        if reads:
-            self._found.note_reading(name)
+    @functools.cached_property
+    def _is_apart(self) -> bool:
+        return _process.tells_workers_apart()
 
-    def _restore(self) -> None:
-        if _process.is_resumed():
-            self._found.restore(view.drafts)
+    def _wait(self, may_go_on: Callable[[], bool]) -> None:
+        """In a script that asks for its rank, worker 0 may wait for others.
+        """
+        self._locks = set(filter(os.path.lexists, self._locks))
+        if _turns.await_shown_worker(self._is_apart, lambda: (
+                not self._is_apart and may_go_on() or bool(self._locks))):
+            self._has_waited = True
+            if not self._is_apart:
+                self._meet_first()
+        elif not self._is_apart:
+            self._is_second |= self._beside.shares_folder()
+        self._repeats |= self._is_second
+
+    def _meet_first(self) -> None:
+        if told := scratch.ask_results():
+            self._is_second = True
+            self.found.use_list_of(told[0])
+            self._beside.hide_results(dict.fromkeys(told[1], ()))
+        self._repeats |= _process.is_replacement()
+
+    def _is_own(self, path: str) -> bool:
+        return (path in self._journal.made or view.drafts.has_changed(path)
+                or view.is_temporary(path))
+
+    def _await_look(self, name: str, reads: bool) -> None:
+        if self._has_waited:
+            return
+        path = os.path.abspath(name)
+        if not (caches.is_of_system(path) or self._beside.is_old(name, reads)
+                or self._is_own(path) and not (reads and os.path.isdir(name))
+                or caches.is_importing() or caches.is_seeking_installed()):
+            self._wait(lambda: self._beside.may_look(name, reads))
+
+    def note_look(self, name: str, reads: bool) -> None:
+        self._journal.note_look(name, reads)
+        self._reporter.note_look(name, reads)
+        if not self._has_waited:
+            self._looked.change = find_change(name)
+        self._await_look(name, reads)
+        self._follow()
+        if reads:
+            self.found.note_reading(name)
+
+    def lags(self) -> bool:
+        return not _process.leads()
+
+    def review(self, name: str, reads: bool) -> None:
+        if not self._has_waited and self._looked.change != find_change(name):
+            self._await_look(name, reads)
+        self._follow()
+
+    def _follow(self) -> None:
+        """The lead may be training already. A fork does not learn of the
+        steps, so it sees all files once its worker has joined."""
+        is_first, self._has_looked = not self._has_looked, True
+        if self._pid != os.getpid() and not _turns.is_before_join():
+            self._pid, self._step = os.getpid(), sys.maxsize  # of a loader
+        if (_process.is_resumed() or self._step != BEFORE_JOIN
+                or not _process.leads() and self.found.has_news()
+                and not self._is_apart):
+            self.found.follow(self._step, self._journal.made, is_first)
+            self._repeats |= self.found.has_veiled
 
     def await_turn(self, path: str, is_model: bool) -> None:
         if not (_claim.is_taken() or _turns.is_before_join()):
             _withdraw()  # another process of the command has joined
             return
-        if not self._has_waited:
-            self._wait()
-        self._restore()
+        self._has_changed = True
+        self._reporter.note_change(path)
+        if not (self._has_waited or self._is_own(path)):
+            self._wait(lambda: self._beside.may_change_result(path))
+        self._follow()
+
+    def await_cache(self, path: str, mode: str) -> None:
+        self._reporter.note_change(path)
+        if (self._has_waited or caches.is_of_system(path)
+                or caches.is_importing()):
+            return
+        is_lock = os.path.basename(path).endswith("lock")
+        is_harmless = (is_lock or mode == "d"
+                       or not mode and caches.is_being_filled())
+        self._wait(lambda: self._beside.may_change_cache(path, is_harmless))
+        if is_lock and "x" in mode and not os.path.lexists(path):
+            self._locks.add(path)
+
+    def await_child(self, event: str, args: tuple[Any, ...]) -> None:
+        """A launcher waits for its child, so worker 0 would never pass."""
+        command = args[0] if event == "os.system" else args[1]
+        with view.plain():
+            if not (self._has_waited or caches.is_importing()
+                    or not self._has_changed and _is_python(command)):
+                self._wait(self._beside.may_start_child)
 
     def is_draft(self, path: str) -> bool:
         return self._repeats and path not in self._journal.made and (
@@ -97,7 +190,7 @@ class Start(Rule):
         return {path for _, path in view.drafts.list_open()}
 
     def _list_results(self) -> list[str]:
-        return self._journal.list_results(self._list_open())
+        return self._journal.freeze().list_results(self._list_open())
 
     def list_repeated(self) -> set[str]:
         """What this process has made although the lead has its own."""
@@ -112,9 +205,9 @@ class Start(Rule):
             *self._journal.list_numbered_texts(),
             *(x for x, mode in self._journal.made.items() if mode == "d")}))
 
-    def note_real_change(self, path: str) -> None:
+    def note_real_change(self, path: str, step: int) -> None:
         """Comes after the join, and before the change."""
-        self._found.note_change(path, path in self._journal.made)
+        self.found.note_change(path, step, path in self._journal.made)
 
     def tell_results(self) -> None:
         with view.plain():
@@ -123,16 +216,25 @@ class Start(Rule):
             if _process.leads():
                 scratch.tell_results(results)
             if _process.leads() or self._is_second:
-                self._found.add(results)
+                self.found.add(results)
+        self.end()
+
+    def meet(self) -> None:
+        """Comes when the lead is known to have joined."""
+        if told := scratch.ask_results():
+            self.found.use_list_of(told[0])
 
 
-view, start = View(), Start()
+view = View()
+start = Start()
 _patches = contextlib.ExitStack()
 
 
 def _withdraw() -> None:
     view.follow(Rule())
+    start.end()
     with view.plain():
+        start.found.follow(sys.maxsize)
         view.drafts.settle()
 
 
@@ -148,3 +250,7 @@ def install(module: Any) -> None:
         _claim.before_join.add(start.tell_results)
         with names.until(_patches):
             view.wrap()
+            if start.lags():
+                audit.watch_events(("os.system", "subprocess.Popen"),
+                                   start.await_child)
+        start.begin()

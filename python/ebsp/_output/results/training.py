@@ -7,6 +7,7 @@ or evaluates for all. folders.py has what depends on the kind of script.
 from __future__ import annotations
 
 import os
+import sys
 from typing import Any
 
 from ... import _abi
@@ -17,7 +18,7 @@ from ..._patch import names
 from ..files import Files
 from ..following import Following
 from .drafting import Drafting, has_changed
-from .start import view
+from .start import start, view
 from .view import Rule
 
 
@@ -43,8 +44,13 @@ class Results(Listener, Drafting, Rule):
         self._replays = False
         self._skipped_at = -1  # the last step after which only the lead saved
         run.group.call_on_taking_lead(self._take_over)
-        names.on_undo(lambda: view.follow(
-            _Between(self.is_draft(), self._own["since"])))
+        names.on_undo(self._end)
+
+    def _end(self) -> None:
+        """The next training counts its steps anew."""
+        view.follow(_Between(self.is_draft(), self._own["since"]))
+        with view.plain():
+            start.found.follow(sys.maxsize)
 
     # ---- the rule ----
 
@@ -79,6 +85,11 @@ class Results(Listener, Drafting, Rule):
 
     def _count_steps(self) -> int:
         return self._group.count_steps()
+
+    def _find_first_unseen(self) -> int:
+        """A script that knows of other workers may read what the lead saves.
+        """
+        return sys.maxsize
 
     def _warn(self, text: str) -> None:
         self._group.warn(text)

@@ -13,6 +13,7 @@ import ctypes
 import os
 import re
 import shutil
+import struct
 import sys
 from collections import Counter
 from typing import Iterable
@@ -27,14 +28,24 @@ _AT_FDCWD, _STATX_BTIME, _STATX_BYTES = -100, 0x800, 256
 _BIRTH = slice(80, 92)  # in struct statx
 
 
-def identify(path: str) -> str:
-    """A new folder may get the inode of a deleted one, but is born later."""
+def _read_birth(path: str) -> bytes:
     status = ctypes.create_string_buffer(_STATX_BYTES)
     with contextlib.suppress(AttributeError):
         ctypes.CDLL(None).statx(_AT_FDCWD, os.fsencode(path), 0, _STATX_BTIME,
                                 status)
+    return status.raw[_BIRTH]
+
+
+def find_birth(path: str) -> float:
+    """0 if the file system does not tell."""
+    seconds, ns = struct.unpack("=qI", _read_birth(path))
+    return float(seconds + ns / 1e9)
+
+
+def identify(path: str) -> str:
+    """A new folder may get the inode of a deleted one, but is born later."""
     with contextlib.suppress(OSError):
-        return f"{os.stat(path).st_ino} {status.raw[_BIRTH].hex()}"
+        return f"{os.stat(path).st_ino} {_read_birth(path).hex()}"
     return ""
 
 
@@ -69,7 +80,7 @@ def is_chosen(name: str) -> bool:
     return os.path.basename(name) in typed
 
 
-def _move_aside(path: str) -> None:
+def move_aside(path: str) -> None:
     """The names may be alike by chance, so the file is not removed."""
     aside = os.path.join(find_run_directory() or START, _SPARE,
                          str(os.getpid()), shorten(path).lstrip("/"))
@@ -85,7 +96,7 @@ def merge(drafts: Drafts, twin: str, target: str, made: set[str]) -> None:
         with contextlib.suppress(OSError):
             if path in made and os.path.realpath(path) != target:
                 drafts.prepare(path, copies=True)
-                os.rmdir(path) if is_folder(path) else _move_aside(path)
+                os.rmdir(path) if is_folder(path) else move_aside(path)
     drafts.add_alias(twin, target)
     if is_below(here, twin):
         os.chdir(drafts.find(drafts.resolve(here)))

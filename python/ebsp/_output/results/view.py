@@ -9,6 +9,7 @@ from __future__ import annotations
 import contextlib
 import errno
 import functools
+import io
 import os
 import sys
 import threading
@@ -17,8 +18,8 @@ from pathlib import Path
 from typing import Any, Callable, Container, Iterator
 
 from ..._patch.files import wrap_function
-from . import caches
-from .drafts import Drafts, is_folder
+from . import caches, twins
+from .drafts import Drafts, is_folder, walk
 
 _Call = Callable[..., Any]
 _WRITES = os.O_WRONLY | os.O_TRUNC | os.O_APPEND | os.O_EXCL
@@ -32,8 +33,18 @@ class Rule:
     def note_look(self, name: str, reads: bool) -> None:
         """The script asks for a file or folder, or `reads` it."""
 
+    def lags(self) -> bool:
+        """Whether another worker may be ahead, so that `review` is needed."""
+        return False
+
+    def review(self, name: str, reads: bool) -> None:
+        """Comes after a look, during which the lead may have made the file."""
+
     def await_turn(self, path: str, is_model: bool) -> None:
         """The script is about to change a result."""
+
+    def await_cache(self, path: str, mode: str) -> None:
+        """It is about to change a file that is neither that nor temporary."""
 
     def is_draft(self, path: str) -> bool:
         return False
@@ -77,12 +88,12 @@ class _Entry:
                                          or not self.is_symlink())
 
 
-class _Entries(contextlib.ExitStack, Iterator[_Entry]):
-    def __init__(self, folder: Any, names: list[Any]) -> None:
+class _Entries(contextlib.ExitStack, Iterator[Any]):
+    def __init__(self, entries: list[Any]) -> None:
         super().__init__()
-        self._entries = (_Entry(folder, x) for x in names)
+        self._entries = iter(entries)
 
-    def __next__(self) -> _Entry:
+    def __next__(self) -> Any:
         return next(self._entries)
 
 
@@ -121,7 +132,8 @@ class View:
         part = functools.partial
         table: dict[str, _Call] = {
             "io.open": self._open, "os.open": self._open_descriptor,
-            "os.stat os.access os.listxattr os.getxattr os.chdir": self._look,
+            "os.stat os.access os.listxattr os.getxattr": self._look,
+            "os.chdir": self._enter,
             "os.lstat os.readlink": part(self._look, follows=False),
             "torch.load safetensors.safe_open": part(self._look, reads=True),
             "torch.save safetensors.serialize_file": self._save,
@@ -168,8 +180,11 @@ class View:
     # ---- reading ----
 
     def _find(self, name: Any, reads: bool, follows: bool = True) -> Any:
-        self._rule.note_look(text := os.fsdecode(name), reads)
-        if not text or not self.drafts.may_cover(text):
+        self._rule.note_look(os.fsdecode(name), reads)
+        return self._locate(name, follows)
+
+    def _locate(self, name: Any, follows: bool) -> Any:
+        if not (text := os.fsdecode(name)) or not self.drafts.may_cover(text):
             return name
         return self._spell(name, self.drafts.find(
             self.drafts.resolve(text, follows)), follows)
@@ -185,28 +200,65 @@ class View:
               follows: bool = True, **options: Any) -> Any:
         follows = options.get("follow_symlinks", follows)
         try:
-            return own(self._find(name, reads, follows), *args, **options)
+            return self._read(lambda x: own(x, *args, **options), name, reads,
+                              follows)
         except FileNotFoundError:
             self._thread.missing = os.fsdecode(name)
             raise
 
+    def _read(self, call: _Call, name: Any, reads: bool,
+              follows: bool = True) -> Any:
+        """Repeats the call if the lead has got in between."""
+        n_veils = self.drafts.n_veils
+        place = self._find(name, reads, follows)
+        if not self._rule.lags():
+            return call(place)
+
+        def is_outdated() -> bool:
+            self._rule.review(os.fsdecode(name), reads)
+            return self.drafts.n_veils != n_veils and bool(
+                self._locate(name, follows) != place)
+
+        try:
+            result = call(place)
+        except Exception:
+            if not is_outdated():
+                raise
+        else:
+            if not is_outdated():
+                return result
+            if isinstance(result, io.IOBase):
+                result.close()
+        return call(self._locate(name, follows))
+
+    def _enter(self, own: _Call, name: Any) -> None:
+        own(self._find(name, False))
+
     def _list(self, own: _Call, name: Any) -> Any:
         self._rule.note_look(text := os.fsdecode(name), True)
+        is_scan = own.__name__ == "scandir"
+        review = functools.partial(self._rule.review, text, True)
         if not text or not self.drafts.may_cover(text):
-            return own(name)
-        names: list[Any] = self.drafts.list_folder(self.drafts.resolve(text))
+            if not (text and self._rule.lags()):
+                return own(name)
+            entries = list(own(name))
+            review()
+            if not self.drafts.may_cover(text):
+                return _Entries(entries) if is_scan else entries
+        names: list[Any] = self.drafts.list_folder(self.drafts.resolve(text),
+                                                   review)
         if isinstance(name, bytes):
             names = list(map(os.fsencode, names))
-        return names if own.__name__ == "listdir" else _Entries(name, names)
+        return _Entries([_Entry(name, x) for x in names]) if is_scan else names
 
     # ---- where a change goes ----
 
-    def _is_temporary(self, path: str) -> bool:
+    def is_temporary(self, path: str) -> bool:
         return any(str(x) in self._temporary for x in Path(path, "x").parents)
 
     def is_result(self, path: str) -> bool:
         return not (
-            caches.has_path(path) or self._is_temporary(path)
+            caches.has_path(path) or self.is_temporary(path)
             or os.path.exists(path) and not (isdir(path)
                                              or os.path.isfile(path)))
 
@@ -225,14 +277,24 @@ class View:
             is_draft = self._rule.is_draft(path)
             self._rule.note_change(path, mode)
         else:
+            if not self.is_temporary(path):
+                self._rule.await_cache(path, mode)
             is_draft = lacks_folder and self._rule.is_draft(path)
         if not mode:
             return path, is_draft or self.drafts.covers(path)
         if not is_draft and lacks_folder:
             os.makedirs(dirname(path), exist_ok=True)
         if not is_draft and self.drafts.covers(path):
-            self.drafts.drop(path)
+            self._make_way(path, mode)
         return path, is_draft
+
+    def _make_way(self, path: str, mode: str) -> None:
+        """A run that has gone back to a checkpoint makes some files again.
+        What it has written there the first time must not count."""
+        if self.drafts.is_veiled(path) and lexists(path) and (
+                mode != "d" if is_folder(path) else "w" not in mode):
+            twins.move_aside(path)
+        self.drafts.drop(path)
 
     def _place(self, name: Any, mode: str, is_model: bool = False) -> Any:
         """Where the script writes a file. One that it has just found missing
@@ -253,7 +315,8 @@ class View:
     def _open(self, own: _Call, name: Any, /, mode: str = "r", *args: Any,
               **options: Any) -> Any:
         if not mode.strip("rbtU"):
-            return own(self._find(name, True), mode, *args, **options)
+            return self._read(lambda x: own(x, mode, *args, **options), name,
+                              True)
         file = own(self._place(name, mode), mode, *args, **options)
         if file.seekable():
             self.drafts.files.add(file)
@@ -263,7 +326,8 @@ class View:
                          *args: Any, **options: Any) -> Any:
         if flags & os.O_DIRECTORY or not flags & _WRITES:
             return own(self._find(name, False), flags, *args, **options)
-        mode = "wb" if flags & (os.O_TRUNC | os.O_EXCL) else "ab"
+        mode = ("xb" if flags & os.O_EXCL else "wb" if flags & os.O_TRUNC
+                else "ab")
         return own(self._place(name, mode if flags & os.O_CREAT else "r+b"),
                    flags, *args, **options)
 
@@ -288,6 +352,7 @@ class View:
         path = self.drafts.resolve(os.fsdecode(name), False)
         if path in self._asked and lexists(self.drafts.find(path)):
             raise _fail(errno.EEXIST, name)
+        was_veiled = self.drafts.is_veiled(path)
         path, is_draft = self._decide(name, "d", follows=False)
         try:
             if not is_draft:
@@ -297,7 +362,8 @@ class View:
             elif not isdir(self.drafts.find(dirname(path))):
                 raise _fail(errno.ENOENT, name)
         except FileExistsError:
-            if not (is_folder(path) and self._rule.may_share(path)):
+            if not (is_folder(path)
+                    and (was_veiled or self._rule.may_share(path))):
                 raise
         if is_draft:
             self.drafts.make_folder(path)
@@ -334,9 +400,18 @@ class View:
         return source, not is_from_draft, path, is_draft or is_from_draft
 
     def _note_reuse(self, source: str, path: str) -> None:
-        if not (self._is_temporary(source) or caches.has_path(path)
+        if not (self.is_temporary(source) or caches.has_path(path)
                 or caches.is_being_filled()):
             self._rule.note_move(source)
+
+    def _note_contents(self, source: str, path: str) -> None:
+        """A folder brings these with it."""
+        if (is_folder(source) and self.is_result(path)
+                and not caches.is_being_filled()):
+            for old in list(walk(source))[1:]:
+                new = path + old.removeprefix(source)
+                self._rule.note_change(new, "d" if is_folder(old) else "wb")
+                self.drafts.unveil(new)
 
     def _rename(self, own: _Call, old: Any, new: Any, /,
                 **options: Any) -> None:
@@ -345,13 +420,14 @@ class View:
             self.drafts.move(source, path, is_own)
         else:
             self._note_reuse(source, path)
+            self._note_contents(source, path)
             own(self._spell(old, source, False), self._spell(new, path, False))
             self.drafts.drop(source)
         self._forget(source)
 
     def _link(self, own: _Call, old: Any, new: Any, /, *args: Any,
               **options: Any) -> None:
-        path, is_draft = self._decide(new, "wb", follows=False)
+        path, is_draft = self._decide(new, "xb", follows=False)
         if own.__name__ == "link":
             source = self.drafts.resolve(os.fsdecode(old))
             is_draft = is_draft or self.drafts.covers(source)
