@@ -322,6 +322,7 @@ BATS_TESTS += $(PYTHON_TESTS) tests/bats/lockstep.bats \
 	tests/bats/own-loops.bats \
 	tests/bats/catching-up.bats \
 	tests/bats/own-loops-cut.bats tests/bats/own-resume.bats \
+	tests/bats/own-files.bats \
 	tests/bats/split-calls.bats \
 	tests/bats/auto-join.bats tests/bats/trainers.bats \
 	tests/bats/batch-norm.bats tests/bats/launchers.bats \
