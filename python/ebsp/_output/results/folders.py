@@ -79,7 +79,8 @@ class OneFolder(Results):
             self._group.doubt(
                 f'a worker has loaded its own "{basename(path)}" of a '
                 "repeated step", "that of the lead is gone or on another "
-                "machine, so check the model", can_check=False)
+                "machine, so compare the model with that of the script alone",
+                can_check=False)
 
     # ---- the first members ----
 
