@@ -179,6 +179,7 @@ def test_one_worker_prepares_and_both_go_on(workers, name):
 @pytest.mark.parametrize("is_second_ahead", [False, True])
 def test_both_choose_the_folder_of_the_script_alone(workers, name,
                                                     is_second_ahead):
+    subprocess.run(["true"])  # a new time of access would count as a write
     workers.write(FOLDERS[name] + SETTINGS)
     if is_second_ahead:
         second = workers.start(1)
