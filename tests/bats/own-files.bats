@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # bats file_tags=live
 # A worker sees the files that its script would see alone at that step.
-# shellcheck disable=SC2154,SC2034 # variables of the loaded files
+# shellcheck disable=SC2154,SC2034,SC2030,SC2031 # variables of the loaded files
 load ebsp
 load python
 load jobs
@@ -11,7 +11,8 @@ load loops
 loops=own_files.py
 verdict="as the script alone"
 
-has_files_of_script() { diff <(ls -R alone-kept | sed 's/^alone/out/') <(ls -R out-kept); }
+list_files() { find "$1" -printf '%P\n' | sort; }
+has_files_of_script() { diff <(list_files alone-kept) <(list_files out-kept); }
 
 @test "a late worker sees none of the lead's checkpoints, and then loads the lead's best one" {
     local step=8
