@@ -225,7 +225,7 @@ class SkippingRun(TorchRun):
         self.group.start_again()
 
     def _close(self) -> None:
-        self.values.end_batch()
+        self.values.end()
         self.skipping.close_window()
         self.skipping.replay.check_end()
         self.skipping.split.account.report(self.skipping.n_live)

@@ -35,7 +35,7 @@ class Values:
         self._has_missed = False  # a read
         self._lacks: list[Lack] = []
         self._has_lead_part = self._has_missed_lead_part = False
-        self._have_others_skipped = False
+        self._have_others_skipped = self._has_followed = False
         self._lead = -1  # at the last boundary between two steps
         run.group.call_on_taking_lead(self._judge_lead)
 
@@ -45,8 +45,13 @@ class Values:
         self._loop.calls.repeats.is_due = self._journal.has_answers
 
     @property
+    def _has_skipped(self) -> bool:
+        """Whether the script has got false values while another one led."""
+        return self._has_followed and self._loop.has_made_up_values
+
+    @property
     def _is_misled(self) -> bool:
-        return self._loop.has_made_up_values and self._journal.has_reads
+        return self._has_skipped and self._journal.has_reads
 
     def are_false(self) -> bool:
         return bool(self._has_missed or self._lacks or self._is_misled)
@@ -74,6 +79,7 @@ class Values:
     def end_batch(self) -> None:
         group, is_live = self._group, self._run.membership.is_live
         self._journal.end_turn(is_live, group.leads)
+        self._has_followed |= is_live and not group.leads
         self._have_others_skipped |= (is_live and group.size > 1
                                       and self._loop.may_skip())
         if self._have_others_skipped and self._journal.has_reads:
@@ -152,6 +158,15 @@ class Values:
         return not _process.has_left_training() and bool(
             group.from_lead("a new lead", lambda: is_misled))
 
+    def end(self) -> None:
+        """A lead could not start again if it has taken over after the last
+        step, in local steps, or in a later training."""
+        self.end_batch()
+        if self._group.leads and self._is_misled:
+            self._group.judge(_abi.REPORT_UNCHECKED, "the new lead's script "
+                              "has read the losses of passes that it has "
+                              "skipped", can_check=False)
+
     def _judge_lead(self) -> None:
         group = self._group
         lack = max(self._lacks, key=lambda x: x.is_model, default=None)
@@ -166,6 +181,6 @@ class Values:
             group.judge(_abi.REPORT_SAME,
                         f'the script\'s variable "{lack.variable}"'
                         if lack.variable else "the script's own tensors")
-        if self._loop.has_made_up_values:
+        if self._has_skipped:
             group.judge(_abi.REPORT_SAME, "what the lead's script has added up "
                         "in tensors while it skipped passes")
