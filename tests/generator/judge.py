@@ -113,7 +113,8 @@ def _compare(recipe: Recipe, alone: Reference,
 
 
 def _must_be_exact(recipe: Recipe) -> bool:
-    return recipe.is_unchanged_loop() and not recipe.has("noise")
+    return recipe.is_unchanged_loop() and not (recipe.has("noise")
+                                               or recipe.has("limited"))
 
 
 def _judge_right(recipe: Recipe, verdict: str) -> Outcome:

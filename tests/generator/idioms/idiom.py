@@ -13,7 +13,8 @@ class Idiom:
     `has` lists traits. An idiom is combined with none that has a trait which
     it `avoids`. The judge knows these traits:
 
-        cut       the script has the line, so it is no unchanged loop
+        cut       the line or an option cuts the mini-batches at the loader
+        limited   by ebsp-limits(7) a run may doubt it, or refuse to resume
         noise     the model depends on chance, so the samples are compared
         unseen    "What no run can see" in ebsp-limits(7) lists the idiom
         memory    that list has it for a trainer whose run has a takeover

@@ -61,7 +61,7 @@ MODELS = {
             h = h + mixed"""),
     "squeezed": Idiom(pool="h = F.adaptive_avg_pool1d(h.mT, 1).squeeze()"),
     "spectral_norm": Idiom(
-        excuse="spectral",
+        has="limited", excuse="spectral",
         layers="self.hidden = spectral_norm(nn.Linear(width, width))",
         encode="h = torch.tanh(self.hidden(h))"),
 }

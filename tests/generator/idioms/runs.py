@@ -9,7 +9,8 @@ SHARES = {
     "changing": Idiom(weight=3),
     "three_workers": Idiom(workers="3", shares="4:2:3"),
     "balance": Idiom(weight=2, policy="balance"),
-    "little_memory": Idiom(policy="balance", options="--max-batch 1:3"),
+    "little_memory": Idiom(
+        has="cut", policy="balance", options="--max-batch 1:3"),
     "resting": Idiom(
         avoids="kill", policy="{restless}:rest=5,who=1"),
     "resting_lead": Idiom(

@@ -156,7 +156,7 @@ BETWEEN_EPOCHS = {
                 print(">", model.eval()(made_up, torch.ones(2, 5).bool())[0])
             model.train()"""),
     "unfreeze": Idiom(
-        before_fit="model.embed.requires_grad_(False)",
+        has="limited", before_fit="model.embed.requires_grad_(False)",
         epoch_start="""
             if ${epoch} >= 1:
                 model.embed.requires_grad_(True)"""),
