@@ -65,12 +65,12 @@ def save_copied(files, text):
 def start(tmp_path, monkeypatch):
     """Returns the files of a new process of the script, and its group. The
     process before it ends."""
-    def start(is_founder):
+    def start(is_founder, is_misled=None):
         end()
         groups.append(Mock(is_over=False))
         files = Files(groups[-1])
         files.watch()
-        files.keep_earlier(is_founder)
+        files.keep_earlier(is_founder, is_misled)
         return files, groups[-1]
 
     def end():
@@ -153,3 +153,20 @@ def test_neither_a_log_nor_the_model_of_another_run_is_copied(start):
     start(is_founder=False)
     Path("log").write_text("epoch 1")
     assert sorted(os.listdir()) == ["best", "log"]
+
+
+@pytest.mark.parametrize("is_misled", [False, True])
+def test_only_a_misled_script_gets_copies_of_all_that_it_loses(start,
+                                                               is_misled):
+    os.makedirs("folder/inner")
+    for name in "replaced", "removed", "folder/inner/file":
+        Path(name).write_text(name)
+    is_on = [is_misled]
+    start(False, lambda: is_on[0])
+    Path("replaced").write_text("new")
+    os.remove("removed")
+    shutil.rmtree("folder")
+    is_on[0] = False
+    assert sorted(x.read_text() for x in Path().rglob("*")
+                  if x.is_file() and ".earlier-" in str(x)) == [
+        "folder/inner/file", "removed", "replaced"] * is_misled

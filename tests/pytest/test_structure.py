@@ -65,8 +65,8 @@ _follow:       helpers _patch _objects _process _state _data _sync
 _split:        helpers _patch _objects _tree _generators _device _group _state
                _sync _collectives _lockstep
 _skip:         helpers _patch _client _progress _tree _generators _advice
-               _process _group _state _data _membership _sync _lockstep _journal
-               _follow _split
+               _process _group _state _data _membership _sync _lockstep
+               _journal _follow _split
 _checks:       helpers _patch _objects _generators _advice _process _group
                _state _data _sync _accumulation _lockstep _follow _skip
 _proof:        helpers _patch _generators _advice _process _group _state _data

@@ -4,7 +4,7 @@
     recovering.py FOLDER WORD...
 
 It stops early, steers its rate, and keeps a history, moving averages, its best
-weights and its best file. All that ends up as numbers in FOLDER. The words are:
+weights and its best file. All that ends up in FOLDER. The words are:
 
     accumulating  two mini-batches make a step
     stacked       an optimizer of its own needs gradients, and counts its steps

@@ -181,6 +181,9 @@ class Datasets(Listener):
     # ---- the state ----
 
     def on_save(self, state: dict[str, Any]) -> None:
+        """An unchanged loop may give a state before its epoch has begun."""
+        if self._epochs.run.data_vary and not self._epochs.is_inside:
+            self.describe_epoch()
         state["datasets"] = [self._odd, self._sketch]
 
     def on_load(self, state: dict[str, Any], has_members: bool) -> None:

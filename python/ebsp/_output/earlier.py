@@ -80,8 +80,8 @@ class EarlierModels:
 
     def _note_removal(self, event: str, args: tuple[Any, ...]) -> None:
         """The copies from a folder go to a new one beside it."""
-        name, folder = (*args, None)[:2]
-        if (self._is_misled and self._is_due() and folder in (None, -1)
+        name, *folder = args  # of a relative name
+        if (self._is_misled and self._is_due() and {*folder} <= {None, -1}
                 and not os.path.islink(name)
                 and (path := find_watched_path(name))):
             self._keep(path, path)

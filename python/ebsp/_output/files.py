@@ -80,7 +80,7 @@ class Files:
         self._has_evaluated = True
 
     def keep_earlier(self, is_founder: bool,
-                     is_misled: Callable[[], bool] | None) -> None:
+                     is_misled: Callable[[], bool] | None = None) -> None:
         """The script names nothing in keep=. So what others have saved before
         it has entered, or has become the lead, may need a copy."""
         self._earlier = EarlierModels(

@@ -24,7 +24,7 @@ from .._error import exit_now
 from .._follow.template import give_zeros
 from .._lockstep.torch.run import TorchRun
 from .._membership.metadata import read_place
-from .._process import tells_workers_apart, workers
+from .._process import tells_workers_apart
 from .._state.torch.replica import Replica
 from .._state.torch.table import list_parameters
 

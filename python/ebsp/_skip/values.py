@@ -171,16 +171,17 @@ class Values:
         group = self._group
         lack = max(self._lacks, key=lambda x: x.is_model, default=None)
         if self._has_missed:
-            group.judge(_abi.REPORT_UNCHECKED, "the lead's script has repeated "
-                        "steps without the numbers that it had read in them",
-                        can_check=False)
+            group.judge(_abi.REPORT_UNCHECKED, "the lead's script has "
+                        "repeated steps without the numbers that it had read "
+                        "in them", can_check=False)
         elif lack and lack.is_model:
             group.judge(_abi.REPORT_UNCHECKED, "the lead's script has not got "
-                        f'its variable "{lack.variable}" back', can_check=False)
+                        f'its variable "{lack.variable}" back',
+                        can_check=False)
         elif lack:
             group.judge(_abi.REPORT_SAME,
                         f'the script\'s variable "{lack.variable}"'
                         if lack.variable else "the script's own tensors")
         if self._has_skipped:
-            group.judge(_abi.REPORT_SAME, "what the lead's script has added up "
-                        "in tensors while it skipped passes")
+            group.judge(_abi.REPORT_SAME, "what the lead's script has added "
+                        "up in tensors while it skipped passes")

@@ -32,7 +32,7 @@ class SkippingVerdict(Listener):
         if loop.has_shared_window and not self._has_shared_window:
             self._has_shared_window = True
             name_norms(group, model, composes=True)
-        if (group.leads and self._run.samples.reloading.has_skipped
-                or loop.has_shared_window
-                and getattr(self._run.loader, "num_workers", 0)):
+        n_processes = getattr(self._run.loader, "num_workers", 0)
+        if (n_processes and loop.has_shared_window
+                or group.leads and self._run.samples.reloading.has_skipped):
             group.judge(_abi.REPORT_SAME, OF_LOADER)

@@ -96,5 +96,5 @@ class Values:
         if lost:
             self._has_warned = True
             self._exchange.client.report(
-                _abi.REPORT_WARNING, f"the lead's script has not got {lost[0]} "
-                f"back: if that matters, {OWN_RESUME}")
+                _abi.REPORT_WARNING, "the lead's script has not got "
+                f"{lost[0]} back: if that matters, {OWN_RESUME}")
