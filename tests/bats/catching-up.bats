@@ -67,8 +67,17 @@ goes_on() {
 }
 
 # bats test_tags=extra
-@test "no pass counts of a worker that has kept a teacher from its old model" {
+@test "a worker that catches up gets the teacher of the lead" {
     export EPOCHS=12 GATE=$BATS_TEST_TMPDIR/go
+    alone distilling
+    goes_on evaluation 14 "${linked[@]}"
+    verdict="no difference found$" ends_as_alone
+    run -1 grep "split calls had" log
+}
+
+# bats test_tags=extra
+@test "no pass counts of a worker that has kept a teacher from its old model" {
+    export HIDDEN=1 EPOCHS=12 GATE=$BATS_TEST_TMPDIR/go
     script_calls 1 # a split then pays, however slow a busy machine makes the link
     alone distilling
     goes_on evaluation 14 "${linked[@]}"

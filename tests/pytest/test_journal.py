@@ -2,6 +2,7 @@
 """A replay gets what the script has read, and the tensors of its variables."""
 import contextlib
 import copy
+from dataclasses import dataclass
 from types import SimpleNamespace
 
 import numpy
@@ -148,6 +149,11 @@ class Counting(torch.nn.Linear):
     n_calls = 0
 
 
+@dataclass(slots=True)
+class Best:
+    weights: list
+
+
 class Script:
     """Its attributes are the variables of a process that has joined."""
 
@@ -167,7 +173,7 @@ class Script:
         self.model.n_calls = value
         self.mean.weight.data.fill_(value)
         self.rows = self.data[value:value + 4]
-        self.best = {"weights": [torch.full((2, 3), float(value))]}
+        self.best = {"a": Best([torch.full((2, 3), float(value))])}
         self.loss = self.model(self.data).sum() * 0 + value
         self.checkpoint = self.model.state_dict(), self.opt.state_dict()
 
@@ -204,7 +210,7 @@ def test_a_replay_gets_the_tensors_and_keeps_its_data(join):
     assert own.load(saved) == []
     assert script.model.n_calls == script.loss == 5
     for x in (script.mean.weight, script.alias["weight"],
-              script.best["weights"][0]):
+              script.best["a"].weights[0]):
         assert x.eq(5).all()
     assert script.rows.equal(data[5:9]) and script.data.equal(data)
 

@@ -52,13 +52,16 @@ def accumulating(n=4):
 
 
 def distilling():
-    """Each epoch has the model of the last one as its teacher."""
+    """Each epoch has the model of the last one as its teacher. With HIDDEN it
+    is in a data set, where no state looks for it."""
     model = nn.Linear(4, 3)
     opt = torch.optim.SGD(model.parameters(), 0.1)
     for _ in range(EPOCHS):
-        teacher = model.weight.detach().clone()
+        teacher = (torch.utils.data.TensorDataset if os.getenv("HIDDEN")
+                   else torch.clone)(model.weight.detach().clone())
         for i, (x, y) in enumerate(zip(X[:48].split(2), Y.split(2)), 1):
-            F.cross_entropy(model(x) + x @ teacher.T, y).backward()
+            weights = torch.vstack(list(teacher[:]))
+            F.cross_entropy(model(x) + x @ weights.T, y).backward()
             if i % 4 == 0:
                 opt.step()
                 opt.zero_grad()

@@ -32,7 +32,8 @@ def check(epoch, names):
     for listed in (os.listdir(kept), os.scandir(kept), kept.iterdir(),
                    glob.glob(f"{kept}/*"), kept.glob("*"),
                    sum(next(os.walk(kept))[1:], [])):
-        assert set(map(os.path.basename, listed)) == names
+        assert (seen := set(map(os.path.basename, listed))) == names, (
+            epoch, seen ^ names)
     for name in {"best-0", "best-1", f"epoch-{epoch}", f"epoch-{epoch + 1}"}:
         path = kept / name if "best" in name else kept / name / "state.pt"
         assert {os.path.exists(path), os.path.lexists(path), path.is_file(),

@@ -4,7 +4,7 @@ objects. They are the same in scripts that have taken the same branches."""
 from __future__ import annotations
 
 import sys
-from types import FunctionType, ModuleType
+from types import FunctionType, MemberDescriptorType, ModuleType
 from typing import Any, Callable, Iterator
 
 from torch.utils.data import DataLoader, Dataset, Sampler
@@ -36,6 +36,10 @@ def _list_parts(x: Any) -> Parts:
     parts = _objects.list_parts(x, n_items=sys.maxsize, n_entries=sys.maxsize)
     if issubclass(kind, (dict, list)):  # it may have attributes, too
         parts = {**_objects.get_attributes(x), **parts}
+    elif is_of_script(module):
+        parts.update((slot.__name__, getattr(x, slot.__name__, None))
+                     for slot in _objects.list_members(kind)
+                     if type(slot) is MemberDescriptorType)
     return {key: y for key, y in parts.items()
             if type(y) not in _PLAIN and (type(y) not in _CONTAINERS or y)}
 

@@ -10,12 +10,12 @@ import contextlib
 import os
 import re
 import shutil
-import tempfile
 import time
 from typing import Any, Callable
 
 from .._patch import safetensors
 from . import audit
+from .outputs import make_hidden_folder
 
 # The first bytes of what torch.save, pickle, NumPy and safetensors write.
 _SIGNATURE = re.compile(rb"PK\x03\x04|\x80|\x93NUM|.{4}\0{4}\{", re.DOTALL)
@@ -132,7 +132,7 @@ def _copy(path: str, top: str, times_ns: range,
         name = new_top + path[len(top):]
         if not os.path.exists(name):
             os.makedirs(folder := os.path.dirname(name), exist_ok=True)
-            with tempfile.TemporaryDirectory("", ".ebsp-", folder) as hidden:
+            with make_hidden_folder(folder) as hidden:
                 with open(os.path.join(hidden, "copy"), "wb") as copy:
                     os.fchmod(copy.fileno(), status.st_mode & 0o777)
                     old.seek(0)

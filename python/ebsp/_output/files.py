@@ -11,7 +11,6 @@ import fcntl
 import os
 import shutil
 import sys
-import tempfile
 import time
 import traceback
 from threading import get_ident
@@ -24,7 +23,7 @@ from .._script import LOADER, get_module, is_users, name_place
 from . import audit
 from .claims import Claims
 from .earlier import EarlierModels, find_replaced_path, find_watched_path
-from .outputs import identify
+from .outputs import identify, make_hidden_folder
 
 # The events of sys.audit that two workers cannot have for one file, with the
 # place of its name among their arguments.
@@ -133,7 +132,7 @@ class Files:
                     path, os.W_OK)) or not os.access(folder, os.W_OK)):
                 write(os.fspath(name))  # a device, or it fails as alone
                 return
-            with tempfile.TemporaryDirectory("", ".ebsp-", folder) as hidden:
+            with make_hidden_folder(folder) as hidden:
                 new = os.path.join(hidden, base)
                 write(new)
                 with contextlib.suppress(FileNotFoundError):

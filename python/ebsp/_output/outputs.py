@@ -6,7 +6,10 @@ import contextlib
 import fcntl
 import os
 import stat
+import tempfile
 from typing import Iterator
+
+_HIDDEN = ".ebsp-"
 
 
 def list_outputs(of_any_kind: bool = False) -> Iterator[tuple[int, str]]:
@@ -34,3 +37,13 @@ def redirect(fd: int, new: int) -> None:
     os.lseek(new, 0, os.SEEK_END)
     os.dup2(new, fd, os.get_inheritable(fd))
     os.close(new)
+
+
+def make_hidden_folder(parent: str) -> tempfile.TemporaryDirectory[str]:
+    """A file is written there, and then renamed into its place."""
+    return tempfile.TemporaryDirectory("", _HIDDEN, parent)
+
+
+def is_unfinished(name: str) -> bool:
+    """No script may see such a folder, which another worker may have now."""
+    return name.startswith(_HIDDEN)

@@ -11,12 +11,12 @@ import fcntl
 import heapq
 import os
 import shutil
-import tempfile
 import weakref
 from os.path import isdir, isfile, islink, lexists
 from typing import IO, Any, Callable, Iterator
 
-from ..outputs import identify, list_outputs, redirect
+from ..outputs import (identify, is_unfinished, list_outputs,
+                       make_hidden_folder, redirect)
 from . import scratch
 
 BEFORE_JOIN = -1  # stands for a step
@@ -105,7 +105,8 @@ class Drafts:
     def list_folder(self, path: str, review: Callable[[], None] = lambda: None
                     ) -> list[str]:
         """`review` may veil what the lead has added to the real folder."""
-        names = os.listdir(self.find(path))
+        names = [x for x in os.listdir(self.find(path))
+                 if not is_unfinished(x)]
         review()
         with contextlib.suppress(OSError):
             names += os.listdir(self._root + path)
@@ -270,7 +271,7 @@ class Drafts:
             os.makedirs(path, exist_ok=True)
             return
         os.makedirs(folder := os.path.dirname(path), exist_ok=True)
-        with tempfile.TemporaryDirectory("", ".ebsp-", folder) as hidden:
+        with make_hidden_folder(folder) as hidden:
             os.replace(shutil.copy2(draft, hidden, follow_symlinks=False),
                        path)
 

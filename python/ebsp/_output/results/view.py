@@ -18,6 +18,7 @@ from pathlib import Path
 from typing import Any, Callable, Container, Iterator
 
 from ..._patch.files import wrap_function
+from ..outputs import is_unfinished
 from . import caches, twins
 from .drafts import Drafts, is_folder, walk
 
@@ -241,7 +242,8 @@ class View:
         if not text or not self.drafts.may_cover(text):
             if not (text and self._rule.lags()):
                 return own(name)
-            entries = list(own(name))
+            entries = [x for x in own(name) if not is_unfinished(
+                os.fsdecode(x.name if is_scan else x))]
             review()
             if not self.drafts.may_cover(text):
                 return _Entries(entries) if is_scan else entries
