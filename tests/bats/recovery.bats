@@ -135,11 +135,11 @@ work_of() { sed -n 's/.*work: //p' "$1" | head -n 1; }
 
 # bats test_tags=extra
 @test "under dealt steps a resumed script has its history and its best weights" {
-    alone plain >lines
+    alone patient >lines
     hold 26
-    bg log ebsp run -r run -n 1 -p asp "${command[@]}"
+    bg log ebsp run -r run -n 2 -p bsp "${command[@]}"
     run=$!
-    held 0
+    held 0 1
     interrupt
     grep ^epoch log >before
     resume

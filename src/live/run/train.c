@@ -105,7 +105,11 @@ running_interrupt(struct running *r, int signum, const char *by)
     fprintf(stderr, "%s: %s%s: saving a checkpoint%s\n", r->t->options->command,
             strsignal(signum), by,
             r->scheduled && signum != SIGINT ? "" : "; once more to force");
-    coordinator_interrupt(r->coordinator, "interrupted");
+    /* A lead that is dealt steps has variables that no checkpoint has. */
+    if (r->t->job.program.model.has_whole_steps)
+        coordinator_stop(r->coordinator, "interrupted");
+    else
+        coordinator_interrupt(r->coordinator, "interrupted");
 }
 
 static void

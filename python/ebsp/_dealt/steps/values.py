@@ -30,12 +30,13 @@ class Values:
         self._variables = Variables(table, optimizers)
         self._steps = Steps(self._journal, self.is_replaying)
         self._optimizers = optimizers
-        self._is_behind = exchange.goal > 0  # it has not got its tensors yet
-        self._left: Any = self._is_behind and self._journal.find_left()
         self._has_missed = self._has_evaluated = self._has_warned = False
         self._lacks: list[Lack] = []
 
     def watch(self, calls: Calls) -> None:
+        """Comes when the worker knows which steps are done."""
+        self._is_behind = self._exchange.is_repeating  # it lacks its tensors
+        self._left: Any = self._is_behind and self._journal.find_left()
         self._calls, calls.repeats.is_due = calls, self._journal.has_answers
         self._journal.watch(self)
         for opt in self._optimizers:
