@@ -204,6 +204,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_journal/pages.py \
 	python/ebsp/_journal/paths.py \
 	python/ebsp/_journal/steps.py \
+	python/ebsp/_journal/temporary.py \
 	python/ebsp/_journal/variables.py \
 	python/ebsp/_locations.py \
 	python/ebsp/_lockstep/__init__.py \

@@ -79,12 +79,30 @@ work_of() { sed -n 's/.*work: //p' "$1" | head -n 1; }
 }
 
 @test "the successor of a lead does not go on with the losses that it has skipped" {
-    verdict="no difference found, apart from what the lead's script has added up in tensors"
+    verdict="no difference found, apart from what the script has added up in tensors"
     begin_at 14 accumulating
     kill -KILL "$(pid_of 0)"
     release
     ends_as_alone
     prints_as_alone
+}
+
+# bats test_tags=extra
+@test "a step that is made again begins with its own first mini-batch" {
+    verdict="no difference found"
+    loops=reading_ahead.py begin_at 8 ""
+    kill -KILL "$(pid_of 0)"
+    release
+    ends_as_alone
+}
+
+# bats test_tags=extra
+@test "a resumed script that begins with other samples is not checked" {
+    begin_at 10 mixup
+    interrupt
+    SEED=other resume
+    finish "$run"
+    grep "not checked, because the lead's script has begun with other samples" log
 }
 
 # bats test_tags=extra

@@ -163,6 +163,7 @@ class Script:
         self.opt = torch.optim.Adam(self.model.parameters())
         self.data = torch.randn(10, 3)
         self.samples = list(torch.randn(2000, 3))
+        self.buffer = torch.zeros(4, 2)[:, 1]
         self.mean = copy.deepcopy(self.model)
         self.alias = self.mean.state_dict()
         self.tensors = Tensors(self.model, [self.opt])
@@ -171,6 +172,7 @@ class Script:
         self.model(self.data).sum().backward()
         self.opt.step()
         self.model.n_calls = value
+        self.buffer.fill_(value)
         self.mean.weight.data.fill_(value)
         self.rows = self.data[value:value + 4]
         self.best = {"a": Best([torch.full((2, 3), float(value))])}
@@ -186,7 +188,8 @@ def join(monkeypatch):
         monkeypatch.setattr(paths._objects, "read_frames",
                             lambda with_installed: {"main": vars(script)})
         table = vars(script).pop("tensors")
-        return script, variables.Variables(table, [script.opt])
+        return script, variables.Variables(
+            table, [script.opt], lambda path: "temporary" in path)
 
     return join
 
@@ -199,7 +202,7 @@ def save(join, value):
 
 def test_a_state_has_only_what_the_training_has_changed(join):
     assert {paths.name_variable(path) for path, _ in save(join, 5)["tensors"]
-            } == {"alias", "rows", "best", "loss"}
+            } == {"alias", "buffer", "rows", "best", "loss"}
 
 
 def test_a_replay_gets_the_tensors_and_keeps_its_data(join):
@@ -207,7 +210,9 @@ def test_a_replay_gets_the_tensors_and_keeps_its_data(join):
     script, own = join()
     data = script.data.clone()
     script.train(1)
+    whole = script.buffer.as_strided([4, 2], [2, 1], 0)
     assert own.load(saved) == []
+    assert whole.tolist() == [[0, 5]] * 4
     assert script.model.n_calls == script.loss == 5
     for x in (script.mean.weight, script.alias["weight"],
               script.best["a"].weights[0]):
@@ -228,7 +233,33 @@ def test_past_the_limit_only_copies_of_the_model_are_stored(join, monkeypatch):
     saved = save(join, 5)
     script, own = join()
     script.train(1)
-    assert set(own.load(saved)) == {("rows", False)}
+    assert set(own.load(saved)) == {("buffer", False), ("rows", False)}
+
+
+def test_a_state_from_within_a_step_lacks_what_its_passes_change(join):
+    script, own = join()
+    script.train(1)
+    own.note_pass(is_first=True)
+    script.rows = script.rows + 1
+    script.buffer += 1
+    own.note_pass(is_first=False)
+    assert {paths.name_variable(path) for path, _ in own.save(True)["tensors"]
+            } == {"alias", "best", "loss"}
+
+
+def test_temporary_files_go_to_the_replay_s_folder(join, tmp_path_factory):
+    def train(text):
+        script, own = join()
+        script.folder = tmp_path_factory.mktemp("temporary")
+        (script.folder / "best").write_text(text)
+        return script.folder, own
+
+    saved = train("true")[1].save()
+    saved["files"].append((saved["files"][0][0], "../other", torch.ones(1)))
+    folder, own = train("false")
+    assert own.load(saved) == [("folder", True)]
+    assert (folder / "best").read_text() == "true"
+    assert not (folder.parent / "other").exists()
 
 
 def test_the_average_of_an_older_checkpoint_is_loaded():

@@ -17,6 +17,7 @@ import copy
 import os
 import random
 import sys
+import tempfile
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -29,7 +30,7 @@ from torch.utils.data import DataLoader, Dataset
 
 FOLDER, WORDS = Path(sys.argv[1]), sys.argv[2:]
 IS_AUGMENTED = "crops" in WORDS or "mixup" in WORDS
-random.seed(0)
+random.seed(os.getenv("SEED", "0"))
 torch.manual_seed(0)
 X = torch.randn(64, 4)
 Y = (X[:, :3] + 1.5 * torch.randn(64, 3)).argmax(1)
@@ -122,6 +123,7 @@ def main(accelerator=None):
     if accelerator:
         model, opt, loader = accelerator.prepare(model, opt, loader)
     best, best_name, kept = torch.tensor(9.0), None, None
+    scratch = tempfile.TemporaryDirectory()
     history, patience, n_passes = [], Patience(), 0
 
     def make_pass():
@@ -159,10 +161,12 @@ def main(accelerator=None):
             best, best_name = loss, f"best-{epoch}"
             kept = copy.deepcopy(model.state_dict())
             save(best_name, *kept.values())
+            torch.save(kept, f"{scratch.name}/best.pt")
         if patience.is_over(loss.item()) and "patient" not in WORDS:
             break
     if not accelerator or accelerator.is_main_process:
         save("result", n_passes, best, history, *kept.values(), *shadow,
+             *torch.load(f"{scratch.name}/best.pt").values(),
              *(x for holder in (model, *averages)
                for x in holder.state_dict().values()))
     print("work:", *work)

@@ -104,6 +104,10 @@ class Listener:
     def on_turn(self) -> None:
         """The script begins a block such as main_process_first."""
 
+    def is_temporary(self, path: str) -> bool:
+        """Whether the script has made this file, or its folder, as such."""
+        return False
+
     def is_after_training(self, error: BaseException) -> bool:
         """Whether this worker had finished its training, as no lead, before
         the script raised this exception."""

@@ -11,5 +11,6 @@ variables to its tensors, by which these are restored.
     steps.py      leaves out the steps of optimizers in a replay
     draws.py      the generators that a skipped load would leave elsewhere
     variables.py  the tensors that the training has changed
+    temporary.py  the temporary files that they name
     paths.py      the paths from the script's variables to its objects
 """

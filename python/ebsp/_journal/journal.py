@@ -25,7 +25,7 @@ _TURNS = 1 << 40  # the numbers of pages that each training has
 # Large reads leave the last quarter of the journal to the small ones.
 _SMALL_BYTES, _LARGE_LIMIT = 256, _abi.JOURNAL_LIMIT * 3 // 4
 _ENTRY_BYTES = 20
-CALLS_AGAIN, GENERATORS = range(2)  # the keys of what is no read
+CALLS_AGAIN, GENERATORS, SAMPLES = range(3)  # the keys of what is no read
 # These modules read for their caller, and hand the numbers on.
 _RELAYS = {"torch.optim.lr_scheduler", "torch.amp.grad_scaler",
            f"{PACKAGE}._patch.watched", f"{PACKAGE}._follow.flows"}
@@ -78,7 +78,7 @@ class Journal:
         self._first = next(_trainings) * _TURNS
         self._keys: dict[tuple[str, CodeType, int], int] = {}  # by line
         self._ignored: set[CodeType] = set()
-        self._is_in_turn = False
+        self.is_in_turn = False
 
         # These describe the turn in hand.
         self._number = self._first
@@ -99,16 +99,16 @@ class Journal:
     # ---- turns ----
 
     def begin_turn(self, turn: int) -> None:
-        self._number, self._is_in_turn = self._first + turn, True
+        self._number, self.is_in_turn = self._first + turn, True
         self._counts.clear()
         self._noted, self._n_bytes, self._answers = {}, 0, None
 
     def end_turn(self, is_live: bool, leads: bool) -> None:
         """Only a live worker has made the turn for the first time."""
-        if self._is_in_turn and is_live:
+        if self.is_in_turn and is_live:
             self._writer.keep(self._number, self._noted)
-        self._number += self._is_in_turn
-        self._is_in_turn = False
+        self._number += self.is_in_turn
+        self.is_in_turn = False
         if not leads:
             self._writer.follow()
         elif is_live:
@@ -125,7 +125,7 @@ class Journal:
     def has_answers(self) -> bool:
         """Whether the turn in hand is replayed, and the journal has all of its
         reads. Then nothing that it computes matters."""
-        return (self._is_in_turn and self._owner.is_replaying()
+        return (self.is_in_turn and self._owner.is_replaying()
                 and bool(self._get_answers()) and self._has_all)
 
     def _get_answers(self) -> dict[int, list[Any]]:
@@ -156,7 +156,7 @@ class Journal:
             if key in self._get_answers():
                 self._owner.note_miss()
 
-        if not self._is_in_turn:
+        if not self.is_in_turn:
             return own
         return self._ask(key, _Kind(measure=lambda _: n_bytes),
                          partial(_VALUE.keep, own), note_miss)
@@ -166,7 +166,7 @@ class Journal:
             caller = caller.f_back
         if is_library(caller):
             self._ignored.add(caller.f_code)
-        elif self._is_in_turn and self._owner.is_in_script():
+        elif self.is_in_turn and self._owner.is_in_script():
             line = name, caller.f_code, caller.f_lineno
             if line not in self._keys:
                 self._keys[line] = digest([name, describe_line(caller)]) >> 32

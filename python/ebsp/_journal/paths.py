@@ -16,11 +16,18 @@ from .._script import is_of_script
 
 MOST_OBJECTS = 1 << 20
 
-_PLAIN = {type(None), bool, int, float, str, bytes, type}
+_PLAIN = {type(None), bool, int, float, bytes, type}
 _CONTAINERS = {dict, list, tuple}
 # The lead and a replay read other samples, and need not have the same state in
 # the libraries that only serve the script.
 _SERVANTS = {PACKAGE, "datasets", "logging", "multiprocessing", "threading"}
+
+
+def _may_matter(x: Any) -> bool:
+    """A text may name a temporary file."""
+    if type(x) is str:
+        return x.startswith(("/", "./"))
+    return type(x) not in _PLAIN and (type(x) not in _CONTAINERS or bool(x))
 
 
 def _list_parts(x: Any) -> Parts:
@@ -40,8 +47,7 @@ def _list_parts(x: Any) -> Parts:
         parts.update((slot.__name__, getattr(x, slot.__name__, None))
                      for slot in _objects.list_members(kind)
                      if type(slot) is MemberDescriptorType)
-    return {key: y for key, y in parts.items()
-            if type(y) not in _PLAIN and (type(y) not in _CONTAINERS or y)}
+    return {key: y for key, y in parts.items() if _may_matter(y)}
 
 
 class Paths:

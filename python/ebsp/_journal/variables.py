@@ -27,9 +27,11 @@ from .._state.torch.checksums import checksum
 from .._state.torch.scalers import is_scaler
 from .._state.torch.table import Table
 from .._state.torch.wrappers import list_nested, list_states
+from . import temporary
 from .paths import MOST_OBJECTS, Paths, name_variable
 
 _MOST_BYTES = 1 << 30  # besides the copies of the model
+_COPIES = 4  # of the model, for which temporary files have room besides
 _ACTIVATION = 1 << 16  # numbers in a tensor that is still part of a graph
 _LARGE, _SAMPLES = 1 << 20, 4096  # numbers
 _LONG, _LOOKS = 1000, 16  # items of a container
@@ -39,7 +41,7 @@ class Lack(NamedTuple):
     """What a replay could not restore."""
 
     variable: str
-    is_model: bool  # it has the shape of a trained parameter
+    is_model: bool  # it is a file, or has the shape of a trained parameter
 
 
 def _locate(x: Tensor) -> Hashable:
@@ -67,27 +69,29 @@ def _list_numbers(x: Any) -> dict[str, Any]:
             if type(value) in (bool, int, float) and name != "training"}
 
 
-def _put(own: Tensor, stored: Tensor) -> None:
-    """In place if it can be, so that the script's aliases stay. But a view may
-    show other rows of the data than the lead's."""
+def _put(own: Tensor, stored: Tensor, may_write: bool) -> None:
+    """In place if it may and can be, so that the script's aliases stay."""
     with torch.inference_mode(own.is_inference()):
         target = strip(own)
         fits = (own.shape, own.dtype) == (stored.shape, stored.dtype)
-        if fits and is_view(own) and target.cpu().equal(stored):
-            return
-        if fits and not is_view(own) and 0 not in own.stride():
+        if fits and may_write and 0 not in own.stride():
             target.data.copy_(stored)
-        else:
+        elif not (fits and target.cpu().equal(stored)):
             own.data = dense.copy(stored, own.device)
 
 
 class Variables:
-    def __init__(self, table: Table, optimizers: Sequence[Optimizer]) -> None:
+    def __init__(self, table: Table, optimizers: Sequence[Optimizer],
+                 is_temporary: Callable[[str], bool]) -> None:
         """Comes at the join."""
         self._table, self._optimizers = table, optimizers
+        self._temporary = temporary.Temporary(is_temporary)
         self._shapes = {x.shape for x in table.trained if x.numel() > 1}
         self._unchanged: set[Hashable] = set()
         self._numbers: dict[int, dict[str, Any]] = {}  # by id
+        self._views: set[Hashable] = set()
+        self._last: dict[Path, tuple[Tensor, object]] = {}  # see note_pass
+        self._of_passes: set[Path] | None = None
 
         def is_long(x: Any) -> bool:
             if sign := self._describe_long(x):
@@ -97,6 +101,7 @@ class Variables:
         for _, x in self._walk(Paths(), is_long):
             if _is_tensor(x) and x.dim():  # a new number may be an old one
                 self._unchanged.add(self._describe(x))
+                self._views.add(is_view(x) and _identify(x))
             elif _is_skipped_code(x):
                 self._numbers[id(x)] = _list_numbers(x)
 
@@ -143,32 +148,64 @@ class Variables:
                 seen.add(_identify(x))
                 yield path, x
 
+    def _walk_changing(self, paths: Paths) -> Iterator[tuple[Path, Any]]:
+        return self._walk(paths,
+                          lambda x: self._describe_long(x) in self._unchanged)
+
     def _find_changed(self, paths: Paths) -> dict[str, Any]:
         tensors, numbers, n_objects = [], [], 0
-        for path, x in self._walk(
-                paths, lambda x: self._describe_long(x) in self._unchanged):
+        files: dict[object, tuple[Path, str]] = {}
+        for path, x in self._walk_changing(paths):
             n_objects += 1
-            if not _is_tensor(x):
-                if (before := self._numbers.get(id(x))) is not None:
-                    numbers += [(path, name, value)
-                                for name, value in _list_numbers(x).items()
-                                if before.get(name) != value]
-            elif self._describe(x) not in self._unchanged:
-                tensors.append((path, x))
-        return {"tensors": tensors, "numbers": numbers,
+            if _is_tensor(x):
+                if self._describe(x) not in self._unchanged:
+                    tensors.append((path, x))
+            elif (before := self._numbers.get(id(x))) is not None:
+                numbers += [(path, name, value)
+                            for name, value in _list_numbers(x).items()
+                            if before.get(name) != value]
+            else:
+                files.update((file, (path, name)) for name, file
+                             in self._temporary.list_changed(x).items())
+        return {"tensors": tensors, "numbers": numbers, "files": files,
                 "is_whole": n_objects < MOST_OBJECTS // 2}
+
+    def note_pass(self, is_first: bool) -> None:
+        """Comes before the first mini-batch of a step and before the second,
+        to learn which variables belong to a mini-batch."""
+        now = {path: (x, x.is_inference() or get_version(x))
+               for path, x in self._walk_changing(Paths()) if _is_tensor(x)}
+        last, self._last = self._last, now if is_first else {}
+        if not is_first:
+            self._of_passes = {
+                path for path, (x, version) in now.items() if path not in last
+                or last[path][0] is not x or last[path][1] != version}
+
+    def _may_be_of_pass(self, path: Path, x: Tensor) -> bool:
+        return (not self._is_model(x) if self._of_passes is None
+                else path in self._of_passes)
 
     # ---- states ----
 
-    def save(self) -> dict[str, Any]:
-        """Past the limit the largest tensors have only their paths."""
+    def save(self, is_within_step: bool = False) -> dict[str, Any]:
+        """Past the limit the largest tensors have only their paths. A state
+        from within a step stands for its beginning, and so leaves out what
+        its mini-batches have changed."""
         found, room = self._find_changed(Paths()), _MOST_BYTES
-        tensors = []
+        tensors, files, spared = [], [], []
         for path, x in sorted(found["tensors"], key=lambda x: x[1].nbytes):
             room -= x.nbytes * (x.shape not in self._shapes)
             fits = room >= 0 or x.shape in self._shapes
-            tensors.append((path, strip(x) if fits else None))
-        return {**found, "tensors": tensors}
+            if is_within_step and self._may_be_of_pass(path, x):
+                spared.append(path)
+            else:
+                tensors.append((path, strip(x) if fits else None))
+        room = _MOST_BYTES + _COPIES * sum(x.nbytes
+                                           for x in self._table.trained)
+        for file, place in found["files"].items():
+            room -= file.stat().st_size
+            files.append((*place, temporary.read(file) if room >= 0 else None))
+        return {**found, "tensors": tensors, "files": files, "spared": spared}
 
     def has_model(self, saved: dict[str, Any]) -> bool:
         return any(self._is_model(x) for _, x in saved["tensors"])
@@ -179,13 +216,28 @@ class Variables:
     def load(self, saved: dict[str, Any] | None,
              only_models: bool = False) -> list[Lack]:
         """Returns what is still as the replay has left it."""
-        saved = saved or {"tensors": [], "numbers": [], "is_whole": True}
-        paths = Paths()
+        saved, paths = saved or {}, Paths()
+        changed = self._find_changed(paths)
+        spared = set(saved.get("spared", ()))
+        stale = [x for x in changed["tensors"] if x[0] not in spared]
+        lacks = [
+            *self._load_tensors(saved.get("tensors", ()), stale, paths,
+                                only_models),
+            *self._load_files(saved.get("files", ()), changed["files"], paths)]
+        for path, name, value in saved.get("numbers", ()):
+            if _is_skipped_code(owner := paths.follow(path)):
+                get_attributes(owner)[name] = value
+        return lacks + [Lack("", False)] * (not saved.get("is_whole", True))
+
+    def _load_tensors(self, saved: Any, changed: Any, paths: Paths,
+                      only_models: bool) -> list[Lack]:
+        """A view may show other rows of the data than the lead's. So it is
+        written to only if it has been a buffer of the script since the join.
+        """
         stale = {_identify(x): Lack(name_variable(path), self._is_model(x))
-                 for path, x in self._find_changed(paths)["tensors"]}
-        lacks = [] if saved["is_whole"] else [Lack("", False)]
-        pairs = []
-        for path, stored in saved["tensors"]:
+                 for path, x in changed}
+        buffers, lacks, pairs = self._views & stale.keys(), [], []
+        for path, stored in saved:
             own = paths.follow(path)
             if only_models and not (self._is_model(stored) and _is_tensor(own)
                                     and own.shape == stored.shape):
@@ -196,8 +248,16 @@ class Variables:
             else:
                 lacks.append(Lack(name_variable(path), self._is_model(stored)))
         for own, stored in sorted(pairs, key=lambda pair: is_view(pair[0])):
-            _put(own, stored)
-        for path, name, value in saved["numbers"]:
-            if _is_skipped_code(owner := paths.follow(path)):
-                get_attributes(owner)[name] = value
+            _put(own, stored, not is_view(own) or _identify(own) in buffers)
         return [*lacks, *stale.values()]
+
+    def _load_files(self, saved: Any, stale: Any, paths: Paths) -> list[Lack]:
+        lacking = []
+        for path, name, content in saved:
+            if _is_tensor(content) and (file := self._temporary.write(
+                    paths.follow(path), name, content)):
+                stale.pop(file, None)
+            else:
+                lacking.append(path)
+        return [Lack(name_variable(path), True)
+                for path in (*lacking, *(x for x, _ in stale.values()))]

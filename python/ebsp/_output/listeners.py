@@ -16,6 +16,7 @@ from .following import Following
 from .loop_end import LoopEnd
 from .overtime import limit_overtime
 from .results.folders import EachFolder, OneFolder
+from .results.start import view
 
 
 class Protection(Listener):
@@ -61,6 +62,9 @@ class Protection(Listener):
 
     def on_turn(self) -> None:
         self.following.await_lead()
+
+    def is_temporary(self, path: str) -> bool:
+        return view.is_temporary(path)
 
     def is_after_training(self, error: BaseException) -> bool:
         return (self.following.is_after_training()

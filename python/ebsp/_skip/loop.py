@@ -361,6 +361,10 @@ class Loop(loop.Loop):
         return self._step_began <= self.batch
 
     @property
+    def begins_step(self) -> bool:
+        return self._step_began == self.batch
+
+    @property
     def is_in_window(self) -> bool:
         """Then the other members may be at other mini-batches."""
         return bool(self._blocks) and self.is_in_step

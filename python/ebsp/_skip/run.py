@@ -99,7 +99,7 @@ class SkippingRun(TorchRun):
         self.values: Values = Values(self, self._replica, self.skipping,
                                      journal, self._steps)
         self.samples: Samples = Samples(
-            self, self.skipping, self._advance, self.end_loop,
+            self, self.skipping, self.values, self._advance, self.end_loop,
             Draws(journal, self.values.is_replaying))
         self.membership.expect_replay(self._save_rest, self.values.are_false)
         self.stepping.reduce_on_use()
@@ -216,6 +216,7 @@ class SkippingRun(TorchRun):
                 and not _process.has_left_training()):
             if self._replica.has_statistics():
                 self.group.note_other_statistics()
+            self.values.is_within_step = True
             self._start_again()
         self.group.cutter.count_dropped(n)
         self.group.count_affected()

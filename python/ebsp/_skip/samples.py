@@ -26,6 +26,7 @@ from .._split.channel import Stage
 from .._state.torch.table import fingerprint
 from .loop import Loop
 from .reloading import Reloading
+from .values import Values
 
 
 def _digest(drawn: Drawn) -> int:
@@ -43,12 +44,13 @@ class Advance(Protocol):
 
 
 class Samples(samples.Samples):
-    def __init__(self, run: TorchRun, loop: Loop, advance: Advance,
-                 end_loop: Callable[[], None], draws: Draws) -> None:
+    def __init__(self, run: TorchRun, loop: Loop, values: Values,
+                 advance: Advance, end_loop: Callable[[], None],
+                 draws: Draws) -> None:
         super().__init__(loop)
         self._run, self._group, self._loop = run, run.group, loop
         self._advance, self._end_loop = advance, end_loop
-        self._draws = draws
+        self._values, self._draws = values, draws
         self._other: Reading | None = None  # that has fed the last pass
         self._lag = 0  # the mini-batches that the loop takes ahead
         self._pending: deque[int] = deque()  # their sizes
@@ -231,6 +233,7 @@ class Samples(samples.Samples):
         if self._has_cached and self._run.membership.is_live:
             loop.agreement.note_cached()
         batch = self._draws.load(partial(super()._give, drawn))
+        self._values.note_samples(batch)
         if not self._lag:
             batch = self._make_true(drawn, batch)
         self._run.stopwatch.count_loading(self._group.read_clock() - began_ns)

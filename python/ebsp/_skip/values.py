@@ -10,15 +10,21 @@ from torch.optim import Optimizer
 
 from .. import _abi, _process
 from .._follow import readings
+from .._follow.leaves import list_tensors
+from .._follow.loop import FIRST_SKIPPED
 from .._journal import steps
-from .._journal.journal import Journal
+from .._journal.journal import SAMPLES, Journal
 from .._journal.variables import Lack, Variables
 from .._lockstep.torch.run import TorchRun
 from .._patch import names
+from .._split.sketches import are_close, sketch_inputs
+from .._state.torch.anatomy import is_dense
 from .._state.torch.replica import Replica
 from . import averages
 from .loop import Loop
 
+_MOST_LOOKS = 4  # steps may have a single mini-batch from now on
+_SUMS = "what the script has added up in tensors while it skipped passes"
 _MISSED = ("ebsp: the run has not kept a number that the script reads here, "
            "so what it prints of the repeated steps may be false")
 
@@ -31,8 +37,13 @@ class Values:
         self._run, self._group, self._replica = run, run.group, replica
         self._loop, self._replay = loop, loop.replay
         self._journal, self._steps = journal, optimizer_steps
-        self._variables = Variables(run.tensors, replica.optimizers)
+        self._variables = Variables(
+            run.tensors, replica.optimizers,
+            lambda path: any(x.is_temporary(path) for x in run.listeners))
+        self._n_looks = 0  # see _learn_passes
+        self.is_within_step = False  # a state for the beginning of the step
         self._has_missed = False  # a read
+        self._has_other_samples = False
         self._lacks: list[Lack] = []
         self._has_lead_part = self._has_missed_lead_part = False
         self._have_others_skipped = self._has_followed = False
@@ -86,7 +97,26 @@ class Values:
             group.keep_lead()  # they may have read false losses
 
     def begin_batch(self) -> None:
-        self._journal.begin_turn(self._loop.batch)
+        loop = self._loop
+        if loop.accumulates and self._n_looks < _MOST_LOOKS:
+            self._learn_passes()
+        self._journal.begin_turn(loop.batch)
+
+    def _learn_passes(self) -> None:
+        """Looks before the first two mini-batches of a step."""
+        is_first = self._loop.begins_step
+        if is_first or self._n_looks:
+            with self._loop.calls.uses.flows.hidden():
+                self._variables.note_pass(is_first)
+            self._n_looks = self._n_looks + 1 if is_first else _MOST_LOOKS
+
+    def note_samples(self, batch: Any) -> None:
+        """A script may draw other random numbers while it sets up, as when it
+        finds a cache. A replay loads its first mini-batches in any case."""
+        if self._loop.batch < FIRST_SKIPPED:
+            own = sketch_inputs(list(filter(is_dense, list_tensors(batch))))
+            self._has_other_samples |= not are_close(
+                own, self._journal.recall(SAMPLES, own))
 
     # ---- replays ----
 
@@ -116,7 +146,10 @@ class Values:
         group = self._group
         if self._run.membership.is_live:
             self._journal.send()
-        saved = self._variables.save()
+        saved = self._variables.save(self._loop.accumulates and (
+            self.is_within_step or self._journal.is_in_turn))
+        if saved["spared"]:
+            group.judge(_abi.REPORT_SAME, _SUMS)
         if self._has_lead_part and self._variables.has_model(saved):
             group.keep_lead()
             if self._has_missed_lead_part:
@@ -141,7 +174,8 @@ class Values:
 
     def admit(self) -> None:
         """The lead hands over to no newcomer that has false values."""
-        is_false = self._has_missed or any(x.is_model for x in self._lacks)
+        is_false = self._has_missed or self._has_other_samples or any(
+            x.is_model for x in self._lacks)
         if any(self._group.gather("the values of newcomers",
                                   is_false).values()):
             self._group.keep_lead()
@@ -170,6 +204,9 @@ class Values:
     def _judge_lead(self) -> None:
         group = self._group
         lack = max(self._lacks, key=lambda x: x.is_model, default=None)
+        if self._has_other_samples:
+            group.judge(_abi.REPORT_UNCHECKED, "the lead's script has begun "
+                        "with other samples than the run", can_check=False)
         if self._has_missed:
             group.judge(_abi.REPORT_UNCHECKED, "the lead's script has "
                         "repeated steps without the numbers that it had read "
@@ -183,5 +220,4 @@ class Values:
                         f'the script\'s variable "{lack.variable}"'
                         if lack.variable else "the script's own tensors")
         if self._has_skipped:
-            group.judge(_abi.REPORT_SAME, "what the lead's script has added "
-                        "up in tensors while it skipped passes")
+            group.judge(_abi.REPORT_SAME, _SUMS)

@@ -17,6 +17,7 @@ from ..._follow.calls import Calls
 from ..._journal.journal import Journal
 from ..._journal.steps import Steps
 from ..._journal.variables import Lack, Variables
+from ..._output.results.start import view
 from .exchange import Exchange
 from .table import StepTable
 
@@ -27,7 +28,7 @@ class Values:
     def __init__(self, exchange: Exchange, table: StepTable,
                  optimizers: Sequence[Optimizer]) -> None:
         self._exchange, self._journal = exchange, Journal(exchange.client)
-        self._variables = Variables(table, optimizers)
+        self._variables = Variables(table, optimizers, view.is_temporary)
         self._steps = Steps(self._journal, self.is_replaying)
         self._optimizers = optimizers
         self._has_missed = self._has_evaluated = self._has_warned = False
