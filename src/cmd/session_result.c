@@ -290,6 +290,32 @@ print_all_idle(const json_t *summary)
         print_idle(summary, json_array_get(workers, i), &all);
 }
 
+/* A run may end before its policy has let a worker rest. */
+static void
+print_short_steps(const json_t *summary)
+{
+    const double losing = 0.95, short_s = 0.1;
+    const json_t *workers = json_object_get(summary, "per_worker"), *w;
+    double times = json_get_number(json_object_get(summary, "gain"), "times");
+    double step_s = 0;
+    size_t i, n_working = 0;
+
+    json_array_foreach(workers, i, w)
+    {
+        if (*json_get_text(w, "left_out"))
+            return;
+        if (!(json_get_number(w, "samples") > 0))
+            continue;
+        n_working++;
+        step_s += json_get_number(json_object_get(w, "seconds"), "compute") /
+                  json_get_number(w, "iterations");
+    }
+    if (n_working > 1 && times > 0 && times < losing && step_s < short_s)
+        printf("steps of %.3g ms are too short to share: one worker is "
+               "faster\n",
+               1000 * step_s);
+}
+
 static void
 print(const struct train *t, const char *run, const struct json_doc *doc,
       const struct train_session *s)
@@ -333,6 +359,7 @@ print(const struct train *t, const char *run, const struct json_doc *doc,
         print_all_idle(summary);
     for (unsigned i = 0; i < gain.n; i++)
         printf("%s\n", gain.line[i]);
+    print_short_steps(summary);
     if (isfinite(split))
         printf("split calls had about %.0f%% of the time that the program's "
                "modules computed\n",
