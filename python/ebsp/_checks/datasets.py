@@ -181,10 +181,11 @@ class Datasets(Listener):
     # ---- the state ----
 
     def on_save(self, state: dict[str, Any]) -> None:
-        """An unchanged loop may give a state before its epoch has begun."""
-        if self._epochs.run.data_vary and not self._epochs.is_inside:
-            self.describe_epoch()
-        state["datasets"] = [self._odd, self._sketch]
+        """An unchanged loop may give a state before its epoch has begun. The
+        sketch is then that of the last epoch's data."""
+        is_old = (self._epochs.run.data_vary and not self._epochs.is_inside
+                  and glance(self._find()) != self._sketched)
+        state["datasets"] = [self._odd, [] if is_old else self._sketch]
 
     def on_load(self, state: dict[str, Any], has_members: bool) -> None:
         """The feed has loaded the state already."""

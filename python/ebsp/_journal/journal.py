@@ -52,10 +52,7 @@ _VALUE = _Kind()
 _LIST = _Kind(json.dumps, lambda kept, _: json.loads(kept),
               lambda x: (20 if x.is_floating_point() else 8) * x.numel())
 _ARRAY = _Kind(lambda x: x.copy(), _give_array, lambda x: int(x.nbytes))
-_KINDS = {"tolist": _LIST, "numpy": _ARRAY, "__array__": _ARRAY,
-          **dict.fromkeys("item is_nonzero equal allclose __bool__ __float__ "
-                          "__int__ __index__ __contains__ __format__ __repr__"
-                          .split(), _VALUE)}
+_KINDS = {"tolist": _LIST, "numpy": _ARRAY, "__array__": _ARRAY}  # by method
 
 
 class Owner(Protocol):
@@ -90,7 +87,7 @@ class Journal:
 
     def watch(self, owner: Owner) -> None:
         self._owner = owner
-        reads.wrap(_KINDS, self._read, self._ignored)
+        reads.wrap(self._read, self._ignored)
 
     @property
     def has_reads(self) -> bool:
@@ -170,7 +167,7 @@ class Journal:
             line = name, caller.f_code, caller.f_lineno
             if line not in self._keys:
                 self._keys[line] = digest([name, describe_line(caller)]) >> 32
-            return self._ask(self._keys[line], _KINDS[name], call,
+            return self._ask(self._keys[line], _KINDS.get(name, _VALUE), call,
                              self._owner.note_miss)
         return call()
 

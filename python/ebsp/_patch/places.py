@@ -10,7 +10,7 @@ from __future__ import annotations
 import functools
 import os
 import warnings
-from types import FrameType
+from types import CodeType, FrameType
 
 from .._script import walk_callers
 
@@ -18,12 +18,20 @@ _SHOW = "_showwarnmsg"  # gets all warnings that pass the filters, also from C
 _OWN = os.path.dirname(os.path.dirname(__file__)) + os.sep
 _UNCOUNTED = "<frozen importlib._bootstrap"  # Python skips these frames
 
+# PyTorch's wrappers, which count as ours where they call our code.
+borrowed: set[CodeType] = set()
+
+
+def _is_own(frame: FrameType) -> bool:
+    return frame.f_code.co_filename.startswith(_OWN)
+
 
 def _find_places(stack: list[FrameType], message: warnings.WarningMessage
                  ) -> tuple[FrameType, FrameType] | None:
     """The frame that the message names, and the right one, if they differ."""
     places = [(x.f_code.co_filename, x.f_lineno) for x in stack]
-    alone = [x for x in stack if not x.f_code.co_filename.startswith(_OWN)]
+    alone = [x for inner, x in zip([None, *stack], stack) if not (
+        _is_own(x) or x.f_code in borrowed and inner and _is_own(inner))]
     if (not alone or (message.filename, message.lineno) not in places
             or any(x.f_code is _move.__code__ for x in stack)):
         return None

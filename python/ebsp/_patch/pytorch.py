@@ -23,7 +23,7 @@ from torch.nn import Module
 from torch.optim import Optimizer
 
 from .._error import PACKAGE
-from . import names
+from . import names, places
 from .names import Names, later, optional, present, wrap
 
 _Function = Callable[..., Any]
@@ -92,7 +92,9 @@ def keep_backward_in_thread() -> None:
 def uncompiled(function: _Function) -> Any:
     """Keeps torch.compile out of a function. This imports the compiler, and
     that may import transformers, so it must not come within `import torch`."""
-    return names.hide_inner(torch.compiler.disable(function))
+    wrapper = names.hide_inner(torch.compiler.disable(function))
+    places.borrowed.add(wrapper.__code__)
+    return wrapper
 
 
 # ---- tensors, modules and loaders ----

@@ -5,7 +5,7 @@ from __future__ import annotations
 import sys
 from functools import partial
 from types import CodeType, FrameType
-from typing import Any, Callable, Container, Iterable
+from typing import Any, Callable, Container
 
 from torch import Tensor
 from torch.compiler import is_compiling
@@ -13,12 +13,15 @@ from torch.compiler import is_compiling
 from . import names
 from .pytorch import uncompiled
 
+_METHODS = ("item tolist numpy is_nonzero equal allclose __array__ __bool__ "
+            "__contains__ __float__ __format__ __index__ __int__ __repr__"
+            ).split()
+
 # Gets the method's name, its caller and the call, and returns the result.
 Observe = Callable[[str, FrameType, "partial[Any]"], Any]
 
 
-def wrap(methods: Iterable[str], observe: Observe,
-         ignored: Container[CodeType]) -> None:
+def wrap(observe: Observe, ignored: Container[CodeType]) -> None:
     """The reads of `ignored` code cost next to nothing more, since an
     optimizer may make one for each parameter. A mode of torch.overrides would
     slow down every operation."""
@@ -36,5 +39,5 @@ def wrap(methods: Iterable[str], observe: Observe,
         getattr(frames, "skip_code", id)(read.__code__)
         return read
 
-    for name in methods:
+    for name in _METHODS:
         names.assign(Tensor, name, patch(name, getattr(Tensor, name)))

@@ -3,7 +3,6 @@
 
 #include "base/err.h"
 #include "base/fs.h"
-#include "base/mem.h"
 
 #include <ebsp/client.h>
 
@@ -19,13 +18,15 @@
 static int
 open_file(const char *run, int flags)
 {
-    char *path = fs_join(run, NAME);
-    int fd = path
-                 ? open(path, flags | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK, 0666)
-                 : -1;
-    int reason = path ? errno : ENOMEM;
+    int folder = open(run, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    int fd, reason;
 
-    mem_free(path);
+    if (folder < 0)
+        return -1;
+    fd =
+        openat(folder, NAME, flags | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK, 0666);
+    reason = errno;
+    close(folder);
     errno = reason;
     return fd;
 }
