@@ -150,3 +150,53 @@ def test_large_drafts_give_way_to_the_files_of_the_lead(view, monkeypatch):
     with view.plain():
         view.drafts.trim(list(map(str, paths)))
     assert [x.read_text() for x in paths] == ["new", "old", "new"]
+
+
+@pytest.mark.parametrize("is_alias", [True, False])
+@pytest.mark.parametrize("change", [
+    "drafts.drop(path)", "drafts.remove(path)", "drafts.trim([path])",
+    "drafts.renew([path], copies=True)", "drafts.make_folder(path + '2')",
+    "drafts.move(path, path + '2')", "drafts.add_alias(path, '/x')",
+    "drafts.move(os.path.abspath('last'), path)",
+    "open(drafts.prepare(path), 'w').close()"])
+def test_no_link_leads_from_the_drafts_to_a_real_file(view, change, is_alias,
+                                                      monkeypatch):
+    """The path is from before its folder has become a link."""
+    monkeypatch.setattr(drafts, "_MOST_BYTES", 0)
+    before, twin, target = read_all(), *map(os.path.abspath, "cd")
+    run("os.mkdir('c'); Path('c/a').write_text('false')")
+    if not is_alias:
+        run(f"shutil.rmtree('c'); os.symlink('{target}', 'c')")
+    with view.plain():
+        if is_alias:
+            view.drafts.add_alias(twin, target)
+        exec(change, dict(drafts=view.drafts, os=os, path=f"{twin}/a"))
+        assert read_all() == before
+
+
+def test_the_draft_in_a_twin_gives_way_to_the_file_of_the_lead(view):
+    twin, target = map(os.path.abspath, "cd")
+    run("os.mkdir('c'); Path('c/a').write_text('false')")
+    with view.plain():
+        view.drafts.add_alias(twin, target)
+        view.drafts.renew(view.drafts.list_paths(f"{twin}/a"), copies=True)
+    assert Path("c/a").read_text() == "old"
+
+
+def test_a_draft_is_no_hard_link_to_a_real_file(view):
+    run("os.link('d/a', x := tempfile.mkdtemp(dir='.') + '/x')\n"
+        "os.replace(x, 'best'); Path('best').write_text('false')")
+    with view.plain():
+        assert Path("d/a").read_text() == "old"
+
+
+def test_an_open_file_does_not_follow_a_link_that_has_replaced_it(view):
+    with view.plain():
+        log = open("log", "a")
+    with log:
+        run("os.remove('log'); os.symlink(os.path.abspath('d/a'), 'log')")
+        with view.plain():
+            view.drafts.divert(lambda path: path.endswith("/log"))
+        log.write("false")
+    with view.plain():
+        assert Path("d/a").read_text() == "old"

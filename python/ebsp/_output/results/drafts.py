@@ -3,10 +3,15 @@
 
 All methods take real paths as `resolve` gives them, and need the functions of
 os as they are without view.py. Only the last section changes real files.
+
+A link among the drafts may lead to a real folder, and a caller may have a path
+from before that link. So each change takes its place from `_place`, which
+never lies behind a link.
 """
 from __future__ import annotations
 
 import contextlib
+import errno
 import fcntl
 import heapq
 import os
@@ -41,6 +46,13 @@ def _reopen(fd: int, path: str) -> None:
     os.makedirs(os.path.dirname(path), exist_ok=True)
     flags = fcntl.fcntl(fd, fcntl.F_GETFL) & (os.O_ACCMODE | os.O_APPEND)
     redirect(fd, os.open(path, flags | os.O_CREAT, 0o666))
+
+
+def _unshare(path: str) -> None:
+    """A write to a hard link would change the file under its other names."""
+    if isfile(path) and not islink(path) and os.stat(path).st_nlink > 1:
+        with make_hidden_folder(os.path.dirname(path)) as hidden:
+            os.replace(shutil.copy2(path, hidden), path)
 
 
 class Drafts:
@@ -141,10 +153,22 @@ class Drafts:
     def _note(self, path: str) -> None:
         self._names.update(path.split("/"), (".", ".."))
 
+    def _is_behind_link(self, path: str) -> bool:
+        folder = os.path.dirname(self._root + path)
+        return os.path.realpath(folder) != folder
+
+    def _place(self, path: str) -> tuple[str, str]:
+        """The path as the script would find it now, and its draft."""
+        if path and self._is_behind_link(path):
+            path = self.resolve(path, False)
+            if self._is_behind_link(path):
+                raise OSError(errno.ELOOP, os.strerror(errno.ELOOP), path)
+        return path, self._root + path
+
     def prepare(self, path: str, copies: bool = False) -> str:
         """Returns the place of the draft. With `copies` a new one begins as
         the real file, which the lead may delete at any moment."""
-        draft = self._root + path
+        path, draft = self._place(path)
         scratch.make()
         os.makedirs(os.path.dirname(draft), exist_ok=True)
         if copies and not self.covers(path):
@@ -170,8 +194,9 @@ class Drafts:
         self._discard(path)
 
     def _discard(self, path: str) -> None:
+        path, draft = self._place(path)
         self._removed.pop(path, None)
-        if is_folder(draft := self._root + path):
+        if is_folder(draft):
             shutil.rmtree(draft)
         elif lexists(draft):
             os.remove(draft)
@@ -185,6 +210,7 @@ class Drafts:
     def move(self, source: str, path: str, is_own: bool = False) -> None:
         """With `is_own` the source is real, and nobody else needs it. If it is
         missing, the lead has moved it already."""
+        (source, draft), (path, _) = self._place(source), self._place(path)
         if source == path or not lexists(self.find(source)):
             return
         for real in () if is_own else walk(source):
@@ -192,14 +218,16 @@ class Drafts:
                 self.prepare(real, copies=True)
         self._discard(path)
         with contextlib.suppress(FileNotFoundError):
-            shutil.move(source if is_own else self._root + source,
-                        self.prepare(path))
+            shutil.move(source if is_own else draft, self.prepare(path))
         self.remove(source)
         for moved in self.list_paths(path):
             self._note(moved)
+            if is_own:
+                _unshare(self._root + moved)
 
     def add_alias(self, path: str, target: str) -> None:
         """From now on the path stands for the target, with its drafts."""
+        path, _ = self._place(path)
         for old in self.list_paths(path):
             new = target + old.removeprefix(path)
             if is_folder(self._root + old):
@@ -213,15 +241,16 @@ class Drafts:
         self.aliases = {**self.aliases, path: target}
 
     def list_paths(self, top: str = "") -> list[str]:
-        paths = (x.removeprefix(self._root) for x in walk(self._root + top))
+        _, draft = self._place(top)
+        paths = (x.removeprefix(self._root) for x in walk(draft))
         return [x for x in paths if x and x not in self.aliases]
 
     def trim(self, paths: list[str]) -> list[str]:
         """Drops the first of these drafts if all take much room, and the
         script can read the lead's files instead. Returns the others."""
         n_bytes, kept = 0, []
-        for path in reversed(paths):
-            if isfile(draft := self._root + path):
+        for path, draft in map(self._place, reversed(paths)):
+            if isfile(draft):
                 n_bytes += os.path.getsize(draft)
                 if n_bytes > _MOST_BYTES and isfile(path):
                     self.drop(path)
@@ -261,7 +290,8 @@ class Drafts:
         for fd, path in self.list_open():
             if is_result(path):
                 self.logs.add(path)
-                _reopen(fd, self.prepare(path, copies=True))
+                draft = self.prepare(path, copies=True)
+                _reopen(fd, os.devnull if islink(draft) else draft)
 
     # ---- back to the real files ----
 
