@@ -208,3 +208,15 @@ def children_count_blocks(folder):
     before = resource.getrusage(resource.RUSAGE_CHILDREN).ru_oublock
     subprocess.run("echo >probe", shell=True, cwd=folder)
     return resource.getrusage(resource.RUSAGE_CHILDREN).ru_oublock > before
+
+
+@pytest.mark.parametrize("line", [
+    "sys.modules['_ebsp_of_run._command'].has_trainer()",
+    "import own",  # it has no file of bytecode
+    "os.write(os.open(f'/proc/self/fd/{os.memfd_create(\"x\")}',\n"
+    "                 os.O_RDWR | os.O_APPEND), b'x')"])
+def test_a_worker_does_not_wait_at_what_is_no_file_of_the_script(workers,
+                                                                 line):
+    (workers.top / "own.py").touch()
+    workers.write(line)
+    assert read(workers.start(1)) == "ready\n"

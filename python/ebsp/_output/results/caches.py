@@ -11,11 +11,12 @@ from pathlib import Path
 from types import FrameType
 from typing import Iterator
 
+from ..._error import PACKAGE
 from ..._script import get_module, is_users
 from ..earlier import CACHES
 from .scratch import START
 
-_SYSTEM = re.compile(r"/(proc|sys|dev(?!/shm/.*/))/")
+_SYSTEM = re.compile(r"/(proc|sys|dev(?!/shm/.*/))/|/memfd:")
 # The word has to stand alone, because "runs/no_cache" may hold results.
 _NAMES = re.compile(r"[/.]cache(s|_dir)?(/|$)|\.lock$")
 _VARIABLES = ("HF_HOME HF_HUB_CACHE HF_DATASETS_CACHE TORCH_HOME "
@@ -26,7 +27,8 @@ _MAKERS = re.compile(
     r"|(triton|numba|filelock|wandb\.sdk|mlflow\.store|datasets\.builder"
     r"|torch\.hub|torchvision\.datasets|urllib\.request)\b"
     r"|huggingface_hub\..*download:|datasets\..*:map$|(tar|zip)file:extract")
-_SEEKERS = "importlib.metadata", "inspect", "linecache", "gettext"
+_SEEKERS = ("importlib.metadata", "inspect", "linecache", "gettext",
+            f"{PACKAGE}._command", f"{PACKAGE}._script")
 _SPELLERS = os.path.realpath.__code__, Path.resolve.__code__
 
 
@@ -55,7 +57,8 @@ def is_of_system(path: str) -> bool:
 
 def is_seeking_installed() -> bool:
     """Whether the caller looks for a package, a source file or a translation,
-    or only spells out a path. Launchers do so before they start the script."""
+    or only spells out a path. Launchers do so before they start the script,
+    and ebsp does before the join."""
     return any(get_module(frame) in _SEEKERS or frame.f_code in _SPELLERS
                for frame in _walk_frames())
 

@@ -11,6 +11,7 @@ from __future__ import annotations
 import ast
 import builtins
 import functools
+import gc
 import os
 import sys
 import traceback
@@ -51,8 +52,15 @@ def _get_end(node: ast.AST) -> int:
 
 @functools.lru_cache(maxsize=16)
 def _list_statements(file: str) -> list[ast.stmt | ast.Module]:
-    return [x for x in list_nodes(file)
-            if isinstance(x, (ast.stmt, ast.Module))]
+    """The many new objects would start collections over the whole heap."""
+    collects = gc.isenabled()
+    gc.disable()
+    try:
+        return [x for x in list_nodes(file)
+                if isinstance(x, (ast.stmt, ast.Module))]
+    finally:
+        if collects:
+            gc.enable()
 
 
 def _list_own(node: ast.AST) -> list[ast.AST]:
@@ -143,17 +151,15 @@ def _read_line(file: str, line: int, raises: bool) -> _Line:
 class Scope:
     def __init__(self, place: Place, raises: bool = False) -> None:
         """With `raises` the look fails with an exception."""
-        self._place = place
-        self._lines = [_read_line(file, line, raises)
-                       for file, _, line in place]
+        self._place, self._raises = place, raises
         # It ends at this line of this frame.
         self._depth = depth = len(place) - 1
-        self._end = self._lines[-1].end if place else _END
+        self._end = self._read(depth).end if place else _END
         if raises:
-            depth = max((i for i, x in enumerate(self._lines) if x.is_caught),
-                        default=depth)
+            depth = next((i for i in range(depth, -1, -1)
+                          if self._read(i).is_caught), depth)
         for i in range(depth, -1, -1):
-            line = self._lines[i]
+            line = self._read(i)
             if line.is_stored:
                 self._depth, self._end = 0, _END
                 break
@@ -162,6 +168,11 @@ class Scope:
                 self._end = _END if line.returns else line.branches_end
             if not line.returns:
                 break
+
+    def _read(self, depth: int) -> _Line:
+        """Only on demand, since the files of a deep stack take seconds."""
+        file, _, line = self._place[depth]
+        return _read_line(file, line, self._raises)
 
     def has(self, other: Place) -> bool:
         depth = self._depth
@@ -174,9 +185,12 @@ class Scope:
         """`has_looked` says that the other process has made the same look. If
         not, it may be in an earlier round of a loop, or in an earlier call of
         the same line."""
-        for i, line in enumerate(self._lines[:self._depth + 1]):
+        for i in range(self._depth + 1):
             if i == len(other) or other[i][:2] != self._place[i][:2]:
                 return has_looked and i > 0
+            if has_looked and other[i] == self._place[i]:
+                continue
+            line = self._read(i)
             end = self._end if i == self._depth else line.end
             if not has_looked and line.loop_end:
                 return other[i][2] > max(end, line.loop_end)

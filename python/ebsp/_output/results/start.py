@@ -94,7 +94,7 @@ class Start(Rule):
                 or view.is_temporary(path))
 
     def _await_look(self, name: str, reads: bool) -> None:
-        if self._has_waited:
+        if self._has_waited or name.endswith(".pyc"):  # it appears at once
             return
         path = os.path.abspath(name)
         if not (caches.is_of_system(path) or self._beside.is_old(name, reads)

@@ -26,6 +26,9 @@ _Call = Callable[..., Any]
 _WRITES = os.O_WRONLY | os.O_TRUNC | os.O_APPEND | os.O_EXCL
 # The keywords under which the wrapped functions take their first arguments.
 _KEYWORDS = "obj tensor_dict data f filename file path src dst".split()
+# It looks at each part of the path of each module, and PyTorch calls it during
+# imports. Through the view that takes seconds, and an import sees no drafts.
+_FINDS_MODULE = "inspect.getmodule"
 
 
 class Rule:
@@ -151,6 +154,13 @@ class View:
                 if path.partition(".")[0] in modules:
                     self._wrapped.add(path)
                     wrap_function(path, self._make_wrapper(method))
+        if _FINDS_MODULE not in self._wrapped:
+            self._wrapped.add(_FINDS_MODULE)
+            wrap_function(_FINDS_MODULE, self._call_plainly)
+
+    def _call_plainly(self, own: _Call, /, *args: Any, **options: Any) -> Any:
+        with self.plain():
+            return own(*args, **options)
 
     def _make_wrapper(self, method: _Call) -> _Call:
         thread, is_finalizing = self._thread, sys.is_finalizing
