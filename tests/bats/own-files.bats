@@ -11,10 +11,10 @@ load loops
 loops=own_files.py
 verdict="as the script alone"
 
-list_files() { find "$1" -printf '%P\n' | sort; }
+list_files() { find "$1" -printf '%P\n' | sed -E 's/[0-9]{19}/CLOCK/' | sort; }
 has_files_of_script() { diff <(list_files alone-kept) <(list_files out-kept); }
 
-@test "a late worker sees none of the lead's checkpoints, and then loads the lead's best one" {
+comes_late() {
     local step=8
     export EPOCHS=24
     alone
@@ -35,11 +35,21 @@ has_files_of_script() { diff <(list_files alone-kept) <(list_files out-kept); }
     [ "$(samples_of 1)" -gt 0 ]
 }
 
+@test "a late worker sees none of the lead's checkpoints, and then loads the lead's best one" {
+    comes_late
+}
+
 # bats test_tags=extra
 @test "so does a replacement" {
     replaces ""
     has_files_of_script
     json_true run/summary.json '[.per_worker[].restarts] == [0, 1]'
+}
+
+# bats test_tags=extra
+@test "a late worker leaves one folder and one set of samples that the clock has named" {
+    export CLOCK=1
+    comes_late
 }
 
 # bats test_tags=extra

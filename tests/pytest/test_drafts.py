@@ -2,6 +2,7 @@
 """A script that drafts sees what it sees alone, and changes no real file."""
 import contextlib
 import gzip
+import inspect
 import os
 import shutil
 import tarfile
@@ -11,7 +12,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from ebsp._output.results import caches, drafts, scratch
+from ebsp._output.results import caches, drafts, scratch, twins
 from ebsp._output.results.view import Rule, View
 from ebsp._patch import names
 
@@ -200,3 +201,22 @@ def test_an_open_file_does_not_follow_a_link_that_has_replaced_it(view):
         log.write("false")
     with view.plain():
         assert Path("d/a").read_text() == "old"
+
+
+def test_a_search_for_a_module_bypasses_the_view(view):
+    """PyTorch makes it during imports, with a look for each module."""
+    looks = []
+    rule = Rule()
+    rule.note_look = lambda name, reads: looks.append(name)
+    view.follow(rule)
+    assert inspect.getmodule(compile("", "unknown.py", "exec")) is None
+    assert not looks
+
+
+@pytest.mark.parametrize("own, leads, pairs", [
+    ("s/9_0.jpg s/10_1.jpg", "s/5_0.jpg s/6_1.jpg",
+     {"s/9_0.jpg": "s/5_0.jpg", "s/10_1.jpg": "s/6_1.jpg"}),
+    ("part1 part0", "part0 part1", {}), ("part2 part3", "part0", {}),
+    ("a1.jpg", "b2.jpg", {})])
+def test_files_are_twins_only_in_series_of_one_length(own, leads, pairs):
+    assert twins.find_files(own.split(), leads.split()) == pairs

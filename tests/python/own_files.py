@@ -4,6 +4,7 @@
 An unchanged loop that looks at its checkpoints in every usual way, and fails
 if it sees others than it does alone. It resumes from the newest one, refuses
 to replace any, keeps only its best model, and goes back to that at its end.
+With CLOCK the time names their folder, and two samples from before the loop.
 """
 import glob
 import os
@@ -43,6 +44,11 @@ def check(epoch, names):
 
 torch.manual_seed(0)
 os.makedirs(out, exist_ok=True)
+if os.getenv("CLOCK"):
+    os.makedirs(kept / "samples", exist_ok=True)
+    for i in range(2):
+        (kept / f"samples/{time.time_ns()}_{i}.jpg").write_bytes(b"sample")
+    kept /= f"run-{time.time_ns()}"
 os.makedirs(kept, exist_ok=True)
 model = torch.nn.Sequential(torch.nn.Linear(8, 16), torch.nn.Tanh(),
                             torch.nn.Linear(16, 1))

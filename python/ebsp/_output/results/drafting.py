@@ -30,7 +30,9 @@ def _describe_home() -> dict[str, Any]:
             "identity": twins.identify(folder)
             + host * is_on_local_disk(folder),
             "names": twins.describe(
-                () if has_left_training() else start.list_named())}
+                () if has_left_training() else start.list_named()),
+            "files": twins.describe_files(
+                [] if has_left_training() else start.list_named_files())}
 
 
 def has_changed(path: str, since: float) -> bool:
@@ -167,31 +169,50 @@ class Drafting:
     # ---- one folder for all ----
 
     def _adopt(self, home: dict[str, Any]) -> None:
-        self._home, drafts = home, view.drafts
+        self._home = home
         with view.plain(), self._unwatched():
             start.meet()
             made = start.list_repeated()
             for name, leads in twins.find(self._own["names"],
                                           home["names"]).items():
-                twin, target = (os.path.join(scratch.START, x)
-                                for x in (name, leads))
-                if any(is_below(name, x) for x in self._strays) or any(
-                        is_below(twin, x) for x in drafts.aliases):
-                    continue
-                if (self._is_apart or twin not in made or twins.is_chosen(name)
-                        or twins.identify(target) != home["names"][leads]):
+                if not self._merge(name, leads, home["names"][leads], made):
                     self._strays[name] = leads
-                elif (twin := drafts.resolve(twin, False)) != target:
-                    drafts.divert(view.is_result)
-                    twins.merge(drafts, twin, target, made)
-                    self._switched = ()
+            self._merge_files(home)
+
+    def _merge_files(self, home: dict[str, Any]) -> None:
+        """Such a file does not split the results if it stays apart. One in a
+        twin shares the fate of that."""
+        files, made = dict(home.get("files", ())), start.list_repeated()
+        named = twins.find(self._own["names"], home["names"])
+        for name, leads in twins.find_files(dict(self._own["files"]),
+                                            files).items():
+            if not any(is_below(name, x) for x in named):
+                self._merge(name, leads, files[leads], made)
+
+    def _merge(self, name: str, leads: str, identity: str, made: set[str]
+               ) -> bool:
+        """Returns False if the two are now found to stay apart."""
+        drafts = view.drafts
+        twin, target = (os.path.join(scratch.START, x) for x in (name, leads))
+        if any(is_below(name, x) for x in self._strays) or any(
+                is_below(twin, x) for x in drafts.aliases):
+            return True
+        if (self._is_apart or twin not in made or twins.is_chosen(name)
+                or twins.identify(target) != identity):
+            return False
+        if (twin := drafts.resolve(twin, False)) != target:
+            drafts.divert(view.is_result)
+            twins.merge(drafts, twin, target, made)
+            self._switched = ()
+        return True
 
     def _is_elsewhere(self) -> bool:
         return bool(self._home["identity"] != self._own["identity"])
 
     def _tell_places(self, is_after_loss: bool) -> None:
         home = self._home
-        for twin, target in list(view.drafts.aliases.items())[:1]:
+        for twin, target in [x for x in view.drafts.aliases.items()
+                             if twins.shorten(x[0]) in self._own["names"]][:1]:
             self._warn(f'the results go on in "{twins.shorten(target)}", which'
                        f' the script now calls "{twins.shorten(twin)}"')
         if self._strays or is_after_loss and self._is_elsewhere():

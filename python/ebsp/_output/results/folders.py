@@ -88,7 +88,21 @@ class OneFolder(Results):
         view.drafts.reveal()
         if self._membership.is_founder:
             self._meet()
+        else:
+            self._merge_early()
         super().on_join()
+
+    def _merge_early(self) -> None:
+        """The run may end before this worker has caught up. Its folders stay
+        until then, or compiled code would repeat its saves in the lead's."""
+        with view.plain(), self._unwatched():
+            if home := scratch.ask_home():
+                self._merge_files(home)
+
+    def _adopt(self, home: dict[str, Any]) -> None:
+        super()._adopt(home)
+        with view.plain(), self._unwatched():
+            scratch.tell_home(home)
 
     def on_save(self, state: dict[str, Any]) -> None:
         super().on_save(state)

@@ -76,6 +76,14 @@ class Journal:
         return [x for x, mode in self.made.items() if x not in self._read
                 and mode != "d" and "b" not in mode and _has_number(x)]
 
+    def list_numbered_files(self, open_files: set[str]) -> list[str]:
+        """Such as samples that are named by the clock. One that the script has
+        read, and a large one, may be data."""
+        return [x for x, mode in self.made.items()
+                if mode != "d" and _has_number(x) and x not in self._read
+                and x not in open_files and os.path.isfile(x)
+                and os.path.getsize(x) < _MOST_BYTES]
+
     def _list_if_results(self, top: str) -> list[str]:
         """Binary files count only if a counter or the clock may have named
         their folder, so that the script makes it again."""

@@ -4,9 +4,10 @@ worker's links when the command has ended, even by a signal."""
 from __future__ import annotations
 
 import contextlib
+import json
 import os
 from pathlib import Path
-from typing import Iterable
+from typing import Any, Iterable
 
 FOLDER = os.path.realpath(os.getenv("EBSP_SCRATCH")
                           or f"/tmp/ebsp-scratch-{os.urandom(8).hex()}")
@@ -60,4 +61,18 @@ def ask_results() -> tuple[str, list[str]] | None:
                     start, *paths, _ = os.fsdecode(told).split("\0")
                     if start == START:
                         return str(folder), paths
+    return None
+
+
+def tell_home(home: dict[str, Any]) -> None:
+    _write(f"home-{RUN}", [json.dumps(home)])
+
+
+def ask_home() -> dict[str, Any] | None:
+    """Where the run has its results, if the worker knows by now that has gone
+    first in this folder."""
+    with contextlib.suppress(OSError):
+        if told := ask_results():
+            text = Path(told[0], f"home-{RUN}").read_text()
+            return dict(json.loads(text.rstrip("\0")))
     return None

@@ -205,6 +205,12 @@ class Start(Rule):
             *self._journal.list_numbered_texts(),
             *(x for x, mode in self._journal.made.items() if mode == "d")}))
 
+    def list_named_files(self) -> list[str]:
+        """The other files whose names it has chosen, the oldest first."""
+        with contextlib.suppress(OSError):
+            return self._journal.list_numbered_files(self._list_open())
+        return []
+
     def note_real_change(self, path: str, step: int) -> None:
         """Comes after the join, and before the change."""
         self.found.note_change(path, step, path in self._journal.made)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Folders and logs that a counter or the clock has named otherwise.
+"""Folders and files that a counter or the clock has named otherwise.
 
 One that this process has made is the *twin* of one of the first lead if their
 paths differ only in numbers. It becomes a link to that for as long as the
@@ -16,7 +16,7 @@ import shutil
 import struct
 import sys
 from collections import Counter
-from typing import Iterable
+from typing import Collection, Iterable
 
 from .caches import is_below
 from .drafts import Drafts, is_folder, walk
@@ -53,9 +53,13 @@ def shorten(path: str) -> str:
     return os.path.relpath(path, START) if is_below(path, START) else path
 
 
+def _find_pattern(name: str) -> str:
+    return re.sub(r"[-_. ]?\d+", "", name)
+
+
 def _sort_by_pattern(names: Iterable[str]) -> dict[str, str]:
     """Leaves out series, such as a folder for each class."""
-    patterns = {x: re.sub(r"[-_. ]?\d+", "", x) for x in names}
+    patterns = {x: _find_pattern(x) for x in names}
     counts = Counter(patterns.values())
     return {pattern: x for x, pattern in patterns.items()
             if counts[pattern] == 1}
@@ -72,6 +76,28 @@ def find(own: Iterable[str], leads: Iterable[str]) -> dict[str, str]:
     return {x: theirs[pattern]
             for pattern, x in _sort_by_pattern(sorted(own)).items()
             if theirs.get(pattern, x) != x}
+
+
+def describe_files(paths: list[str]) -> list[list[str]]:
+    """Keeps their order."""
+    return [[shorten(x), identify(x)] for x in paths[:_MOST_NAMES]]
+
+
+def _sort_into_series(names: Iterable[str]) -> dict[str, list[str]]:
+    series: dict[str, list[str]] = {}
+    for name in names:
+        series.setdefault(_find_pattern(name), []).append(name)
+    return series
+
+
+def find_files(own: Collection[str], leads: Collection[str]) -> dict[str, str]:
+    """The lead's name for each twin. Both have their files in the order in
+    which they were made, so two series of one length match file by file."""
+    theirs = _sort_into_series(x for x in leads if x not in own)
+    mine = _sort_into_series(x for x in own if x not in leads)
+    return {name: other for pattern, names in mine.items()
+            if len(names) == len(others := theirs.get(pattern, []))
+            for name, other in zip(names, others)}
 
 
 def is_chosen(name: str) -> bool:
