@@ -198,24 +198,23 @@ def may_join_by_itself(words: list[str]) -> bool:
                 or "ebsp" in search.packages) and bool(search.packages)
 
 
+@functools.lru_cache(maxsize=None)
 def _search(imported: tuple[str, ...]) -> tuple[bool, bool]:
-    commands = list(_list_commands())
-    search = _Search({sys.path[0], *(x for _, x in commands)}, imported)
-    return search.finds_ebsp(commands), search.has_trainer
-
-
-_search_once = functools.lru_cache(maxsize=None)(_search)
+    with _script.unwatched():
+        commands = list(_list_commands())
+        search = _Search({sys.path[0], *(x for _, x in commands)}, imported)
+        return search.finds_ebsp(commands), search.has_trainer
 
 
 def search_for_ebsp() -> bool:
     """Whether it imports the package, or has a program with the library. The
     files are read again only if the script has imported further ones."""
-    return _search_once(tuple(_script.list_files()))[0]
+    return _search(tuple(_script.list_files()))[0]
 
 
 @functools.lru_cache(maxsize=None)
 def has_trainer() -> bool:
-    return _search(tuple(_script.list_files()))[1]
+    return _search.__wrapped__(tuple(_script.list_files()))[1]
 
 
 uses_ebsp = functools.lru_cache(maxsize=None)(search_for_ebsp)

@@ -13,7 +13,7 @@ import sys
 import traceback
 from pathlib import Path
 from types import CodeType, FrameType, ModuleType
-from typing import Iterable, Iterator, Tuple
+from typing import Callable, Iterable, Iterator, Tuple
 
 from . import _locations
 from ._digest import digest
@@ -209,6 +209,12 @@ def find_division(caller: FrameType, is_by_samples: bool) -> str | None:
     return f"{file}:{number}: {text}" if text else None
 
 
+# The watch over the script's files puts its own here. A look through that
+# takes much longer, and may wait for worker 0.
+unwatched: Callable[[], contextlib.AbstractContextManager[None]] = (
+    contextlib.nullcontext)
+
+
 def _list_modules() -> Iterator[tuple[str, str, list[str]]]:
     """The script, and the imported modules that its folder has, too. Each has
     its name, the file that was loaded, and its files in that folder."""
@@ -234,8 +240,9 @@ def _list_modules() -> Iterator[tuple[str, str, list[str]]]:
 
 def list_files() -> Iterator[str]:
     """The script, and the modules that it has imported from its own folder."""
-    return (file for _, file, own in _list_modules()
-            if any(_is_copy(file, x) for x in own))
+    with unwatched():
+        return iter([file for _, file, own in _list_modules()
+                     if any(_is_copy(file, x) for x in own)])
 
 
 def _list_folder(folder: str) -> list[str]:

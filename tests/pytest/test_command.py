@@ -22,7 +22,7 @@ def uses_ebsp(tmp_path, monkeypatch):
         monkeypatch.setattr(_command._script, "list_files", list)
         monkeypatch.setattr(_command, "_list_commands",
                             lambda: [(line, str(folder))])
-        return _command._search(())[0]
+        return _command._search.__wrapped__(())[0]
 
     return judge
 

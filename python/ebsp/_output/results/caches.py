@@ -11,7 +11,6 @@ from pathlib import Path
 from types import FrameType
 from typing import Iterator
 
-from ..._error import PACKAGE
 from ..._script import get_module, is_users
 from ..earlier import CACHES
 from .scratch import START
@@ -27,8 +26,7 @@ _MAKERS = re.compile(
     r"|(triton|numba|filelock|wandb\.sdk|mlflow\.store|datasets\.builder"
     r"|torch\.hub|torchvision\.datasets|urllib\.request)\b"
     r"|huggingface_hub\..*download:|datasets\..*:map$|(tar|zip)file:extract")
-_SEEKERS = ("importlib.metadata", "inspect", "linecache", "gettext",
-            f"{PACKAGE}._command", f"{PACKAGE}._script")
+_SEEKERS = "importlib.metadata", "inspect", "linecache", "gettext"
 _SPELLERS = os.path.realpath.__code__, Path.resolve.__code__
 
 
@@ -57,8 +55,7 @@ def is_of_system(path: str) -> bool:
 
 def is_seeking_installed() -> bool:
     """Whether the caller looks for a package, a source file or a translation,
-    or only spells out a path. Launchers do so before they start the script,
-    and ebsp does before the join."""
+    or only spells out a path. Launchers do so before they start the script."""
     return any(get_module(frame) in _SEEKERS or frame.f_code in _SPELLERS
                for frame in _walk_frames())
 

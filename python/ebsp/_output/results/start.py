@@ -16,7 +16,7 @@ import sys
 import threading
 from typing import Any, Callable
 
-from ... import _claim, _command, _process, _turns
+from ... import _claim, _command, _process, _script, _turns
 from ..._patch import names
 from .. import audit
 from ..claims import Claims
@@ -233,6 +233,7 @@ class Start(Rule):
 
 view = View()
 start = Start()
+_script.unwatched = view.plain
 _patches = contextlib.ExitStack()
 
 
