@@ -15,7 +15,7 @@ from ..._script import get_module, is_users
 from ..earlier import CACHES
 from .scratch import START
 
-_SYSTEM = re.compile(r"/(proc|sys|dev(?!/shm/.*/))/")
+_SYSTEM = re.compile(r"/(proc|sys|dev(?!/shm/.*/))/|/memfd:")
 # The word has to stand alone, because "runs/no_cache" may hold results.
 _NAMES = re.compile(r"[/.]cache(s|_dir)?(/|$)|\.lock$")
 _VARIABLES = ("HF_HOME HF_HUB_CACHE HF_DATASETS_CACHE TORCH_HOME "

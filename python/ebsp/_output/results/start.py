@@ -16,7 +16,7 @@ import sys
 import threading
 from typing import Any, Callable
 
-from ... import _claim, _command, _process, _turns
+from ... import _claim, _command, _process, _script, _turns
 from ..._patch import names
 from .. import audit
 from ..claims import Claims
@@ -94,7 +94,7 @@ class Start(Rule):
                 or view.is_temporary(path))
 
     def _await_look(self, name: str, reads: bool) -> None:
-        if self._has_waited:
+        if self._has_waited or name.endswith(".pyc"):  # it appears at once
             return
         path = os.path.abspath(name)
         if not (caches.is_of_system(path) or self._beside.is_old(name, reads)
@@ -205,6 +205,12 @@ class Start(Rule):
             *self._journal.list_numbered_texts(),
             *(x for x, mode in self._journal.made.items() if mode == "d")}))
 
+    def list_named_files(self) -> list[str]:
+        """The other files whose names it has chosen, the oldest first."""
+        with contextlib.suppress(OSError):
+            return self._journal.list_numbered_files(self._list_open())
+        return []
+
     def note_real_change(self, path: str, step: int) -> None:
         """Comes after the join, and before the change."""
         self.found.note_change(path, step, path in self._journal.made)
@@ -227,6 +233,7 @@ class Start(Rule):
 
 view = View()
 start = Start()
+_script.unwatched = view.plain
 _patches = contextlib.ExitStack()
 
 
