@@ -46,7 +46,12 @@ verdict="no difference found"
 @test "a finished loop is extended" {
     alone prepared
     EPOCHS=2 expect 0 run -r run -n 2 -p "$restless" "${command[@]}"
+    cp out/prepared first
     expect 0 run --resume run
+    # A final state lacks the variables of functions, so the old file is kept.
+    stdout_has "apart from the script's variable"
+    cmp first out/prepared.earlier-*
+    rm out/prepared.earlier-*
     equals_alone
 }
 

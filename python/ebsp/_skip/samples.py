@@ -241,6 +241,13 @@ class Samples(samples.Samples):
             loop.correct_size(self._count(drawn))
         return batch
 
+    def load_other(self, drawn: Drawn) -> Any:
+        """A loop may take its mini-batches without gradients."""
+        batch = super().load_other(drawn)
+        if not self._loop.is_evaluating():
+            self._values.note_samples(batch)
+        return batch
+
     def _make_true(self, drawn: Drawn, batch: Any) -> Any:
         """A loop that reads ahead gets no cached batch while it is live."""
         loop, uses = self._loop, self._loop.calls.uses

@@ -6,23 +6,27 @@ from __future__ import annotations
 import sys
 from typing import Any
 
+import torch
 from torch.optim import Optimizer
 
 from .. import _abi, _process
+from .._digest import digest
 from .._follow import readings
 from .._follow.leaves import list_tensors
-from .._follow.loop import FIRST_SKIPPED
+from .._generators import Generators
 from .._journal import steps
-from .._journal.journal import SAMPLES, Journal
+from .._journal.journal import SAMPLES, SEEDS, Journal
 from .._journal.variables import Lack, Variables
 from .._lockstep.torch.run import TorchRun
 from .._patch import names
 from .._split.sketches import are_close, sketch_inputs
 from .._state.torch.anatomy import is_dense
 from .._state.torch.replica import Replica
+from .._state.torch.table import fingerprint
 from . import averages
 from .loop import Loop
 
+_COMPARED_LOADS = 2
 _MOST_LOOKS = 4  # steps may have a single mini-batch from now on
 _SUMS = "what the script has added up in tensors while it skipped passes"
 _MISSED = ("ebsp: the run has not kept a number that the script reads here, "
@@ -43,7 +47,8 @@ class Values:
         self._n_looks = 0  # see _learn_passes
         self.is_within_step = False  # a state for the beginning of the step
         self._has_missed = False  # a read
-        self._has_other_samples = False
+        self._has_other_seeds = self._has_other_samples = False
+        self._n_loads = 0
         self._lacks: list[Lack] = []
         self._has_lead_part = self._has_missed_lead_part = False
         self._have_others_skipped = self._has_followed = False
@@ -101,6 +106,10 @@ class Values:
         if loop.accumulates and self._n_looks < _MOST_LOOKS:
             self._learn_passes()
         self._journal.begin_turn(loop.batch)
+        if loop.batch == 0:
+            own = digest([Generators().describe_seeds(),
+                          fingerprint(torch.get_rng_state())])
+            self._has_other_seeds = own != self._journal.recall(SEEDS, own)
 
     def _learn_passes(self) -> None:
         """Looks before the first two mini-batches of a step."""
@@ -113,10 +122,11 @@ class Values:
     def note_samples(self, batch: Any) -> None:
         """A script may draw other random numbers while it sets up, as when it
         finds a cache. A replay loads its first mini-batches in any case."""
-        if self._loop.batch < FIRST_SKIPPED:
+        self._n_loads += 1
+        if self._n_loads <= _COMPARED_LOADS:
             own = sketch_inputs(list(filter(is_dense, list_tensors(batch))))
-            self._has_other_samples |= not are_close(
-                own, self._journal.recall(SAMPLES, own))
+            is_same = are_close(own, self._journal.recall(SAMPLES, own))
+            self._has_other_samples |= self._has_other_seeds and not is_same
 
     # ---- replays ----
 

@@ -117,6 +117,7 @@ class View:
         self._thread = _Thread()
         self._temporary: set[str] = set()  # with all that is below them
         self._asked: set[str] = set()  # folders that the script has made
+        self._above: set[str] = set()  # and those that contain them
         self._wrapped: set[str] = set()
 
     def follow(self, rule: Rule) -> None:
@@ -380,11 +381,12 @@ class View:
         if is_draft:
             self.drafts.make_folder(path)
         self._asked.add(path)
+        self._above.update(map(str, Path(path).parents))
 
     def _forget(self, path: str) -> None:
         """The script has removed or moved it."""
         self._temporary.discard(path)
-        if path in self._asked:
+        if path in self._asked or path in self._above:
             self._asked -= {x for x in list(self._asked)
                             if caches.is_below(x, path)}
 
