@@ -67,6 +67,26 @@ goes_on() {
 }
 
 # bats test_tags=extra
+@test "a worker that comes while a resumed lead replays need not wait for its end" {
+    prepare accumulating
+    hold 30
+    bg log ebsp run -r run -n 2 "${linked[@]}" "${command[@]}"
+    run=$!
+    held 0 1
+    kill -TERM "$run"
+    finish "$run"
+    release
+    unset EBSP_TEST_START_WITH_ALL
+    PLACE=start LEAD_GATE=$PWD/lead bg log ebsp run --resume run
+    run=$!
+    while_running grep -q "repeats the finished steps" log
+    touch "$GATE"
+    while_running grep -q "rank=1 is at its evaluation" run/log
+    touch lead
+    ends_as_alone
+}
+
+# bats test_tags=extra
 @test "a worker that catches up gets the teacher of the lead" {
     export EPOCHS=12 GATE=$BATS_TEST_TMPDIR/go
     alone distilling

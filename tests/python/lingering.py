@@ -3,7 +3,8 @@
 
     lingering.py FOLDER CASE
 
-$PLACE says where: "start", "evaluation", "saving" or "end".
+$PLACE says where: "start", "evaluation", "saving" or "end".  With $LEAD_GATE
+the lead stays after its first epoch until that exists.
 """
 import os
 import time
@@ -19,9 +20,12 @@ IS_SLOW = os.getenv("EBSP_" + "RANK") == "1"
 
 
 def linger(place):
-    if IS_SLOW and os.getenv("PLACE") == place:
-        while not os.path.exists(os.environ["GATE"]):
-            time.sleep(0.01)
+    gate = (os.getenv("PLACE") == place and os.environ["GATE"] if IS_SLOW
+            else place == "evaluation" and os.getenv("LEAD_GATE"))
+    if os.getenv("LEAD_GATE"):
+        print(f"is at its {place}", flush=True)
+    while gate and not os.path.exists(gate):
+        time.sleep(0.01)
 
 
 def accumulating(n=4):

@@ -102,10 +102,11 @@ class Journal:
 
     def end_turn(self, is_live: bool, leads: bool) -> None:
         """Only a live worker has made the turn for the first time."""
-        if self.is_in_turn and is_live:
+        if not self.is_in_turn:
+            return
+        if is_live:
             self._writer.keep(self._number, self._noted)
-        self._number += self.is_in_turn
-        self.is_in_turn = False
+        self._number, self.is_in_turn = self._number + 1, False
         if not leads:
             self._writer.follow()
         elif is_live:
@@ -133,16 +134,19 @@ class Journal:
                                     in self._answers.values() for x in values)
         return self._answers
 
-    # ---- the last words of a lead ----
+    # ---- a note behind the last turn ----
 
-    def leave_behind(self, tree: dict[str, Any]) -> None:
-        """The run stops, and its checkpoint cannot have this. It is dropped
-        when the run goes on."""
-        self._writer.keep(self._first + _TURNS - 1, tree)
-        self.send()
+    def leave_behind(self, name: str, note: Any, turn: int | None = None
+                     ) -> None:
+        """The run will go on with this turn, by default the coming one, and
+        then drops the note."""
+        self._writer.keep(self._first + _TURNS - 1, {name: note})
+        self._writer.send(self._number if turn is None else self._first + turn)
+        self._writer.follow()
 
-    def find_left(self) -> Any:
-        return Reader(self._client).find(self._first + _TURNS - 1)
+    def find_left(self, name: str) -> Any:
+        page = Reader(self._client).find(self._first + _TURNS - 1)
+        return page and page.get(name)
 
     # ---- reads ----
 

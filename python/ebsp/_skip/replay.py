@@ -77,8 +77,11 @@ class Replay:
         if not place:  # its generators may be from before the epoch's order
             state["generators"] = None
         self._last_step = place.get("steps", sum(state["replica"]["steps"]))
-        self.goal = 0 if state["final"] else place.get("batch", 0)
-        self.order = place.get("order", {})
+        self.aim_at(0 if state["final"] else place.get("batch", 0),
+                    place.get("order", {}))
+
+    def aim_at(self, goal: int, order: dict[int, Any]) -> None:
+        self.goal, self.order = goal, order
         self.on_goal()
 
     def find_order(self, batch: int, is_evaluation: bool) -> Any:
@@ -133,9 +136,9 @@ class Replay:
             0 if is_stuck else _abi.COLLECT_IF_SOON if lap < _SHORT_SECONDS
             else _abi.COLLECT_PREPARES)
         if place := note and read_place(note):
-            self.goal, self._heard_at = place[0], monotonic()
-            self.order = _tree.unpack(memoryview(base64.b64decode(place[1])))
-            self.on_goal()
+            self._heard_at = monotonic()
+            self.aim_at(place[0], _tree.unpack(
+                memoryview(base64.b64decode(place[1]))))
 
     def _refuse_overshoot(self, batch: int) -> None:
         if batch > self.goal:  # the run has gone back to a checkpoint

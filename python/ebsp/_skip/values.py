@@ -59,6 +59,15 @@ class Values:
         self._journal.watch(self)
         self._replay.on_goal = self._journal.refresh
         self._loop.calls.repeats.is_due = self._journal.has_answers
+        group, replay = self._group, self._replay
+        # The run tells a newcomer its place only with a step. So one that
+        # comes while the lead replays learns the lead's goal here.
+        if group.leads and replay.goal:
+            self._journal.leave_behind("goal", [replay.goal, replay.order],
+                                       replay.goal)
+        elif not (group.is_member or group.is_over) and (
+                left := self._journal.find_left("goal")):
+            replay.aim_at(*left)
 
     @property
     def _has_skipped(self) -> bool:

@@ -37,7 +37,7 @@ class Values:
     def watch(self, calls: Calls) -> None:
         """Comes when the worker knows which steps are done."""
         self._is_behind = self._exchange.is_repeating  # it lacks its tensors
-        self._left: Any = self._is_behind and self._journal.find_left()
+        self._left: Any = self._is_behind and self._journal.find_left("end")
         self._calls, calls.repeats.is_due = calls, self._journal.has_answers
         self._journal.watch(self)
         for opt in self._optimizers:
@@ -89,8 +89,9 @@ class Values:
         exchange = self._exchange
         if exchange.leads and not (exchange.is_repeating or self._is_behind):
             self.end_step()
-            self._journal.leave_behind({"position": exchange.position,
-                                        "variables": self._variables.save()})
+            self._journal.leave_behind("end", {
+                "position": exchange.position,
+                "variables": self._variables.save()})
 
     def _warn_if_false(self) -> None:
         lost = [f'its variable "{x.variable}"' for x in self._lacks
