@@ -154,6 +154,14 @@ def test_every_constant_that_differs_is_taken_from_the_lead(kind, is_buffer):
     assert fingerprint(other.model.x) == fingerprint(lead.model.x)
 
 
+def test_a_state_dict_that_the_script_keeps_follows_the_count_of_batch_norm():
+    lead, other = (make(model=nn.BatchNorm1d(3)) for _ in range(2))
+    kept = other.model.state_dict()
+    lead.model(torch.randn(4, 3))
+    hand_over(lead, other)
+    assert kept["num_batches_tracked"] == 1
+
+
 def test_a_trained_wrapper_gives_its_values_and_keeps_its_codes():
     models = [nn.Module(), nn.Module()]
     for model in models:

@@ -188,12 +188,13 @@ def _take_apart(x: Tensor) -> Any:
 
 
 def _replace_dense(name: str, own: Tensor, stored: Tensor) -> None:
-    """The attributes of a subclass may refer to its memory."""
+    """The attributes of a subclass may refer to its memory, and a state_dict
+    that the script keeps refers to the counts of BatchNorm."""
     if own.is_floating_point() != stored.is_floating_point():
         raise Error(f'"{name}" is of {own.dtype}, and has to take the values '
                     f"of the run, which are of {stored.dtype}: give it one "
                     "type in all workers")
-    if is_subclass(own) and dense.can_fill(own, stored):
+    if (is_subclass(own) or not own.dim()) and dense.can_fill(own, stored):
         dense.fill(strip(own), stored)
     else:
         own.data = dense.copy(stored.to(own.dtype), own.device)
