@@ -323,11 +323,13 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_split/call.py \
 	python/ebsp/_split/calls.py \
 	python/ebsp/_split/channel.py \
+	python/ebsp/_split/dependence.py \
 	python/ebsp/_split/forms.py \
 	python/ebsp/_split/passes.py \
 	python/ebsp/_split/plans.py \
 	python/ebsp/_split/sketches.py \
 	python/ebsp/_split/testing.py \
+	python/ebsp/_split/trials.py \
 	python/ebsp/_state/__init__.py \
 	python/ebsp/_state/classes.py \
 	python/ebsp/_state/forms.py \
@@ -345,6 +347,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_state/torch/kinds.py \
 	python/ebsp/_state/torch/needs.py \
 	python/ebsp/_state/torch/objects.py \
+	python/ebsp/_state/torch/reach.py \
 	python/ebsp/_state/torch/replica.py \
 	python/ebsp/_state/torch/rollback.py \
 	python/ebsp/_state/torch/scalers.py \
@@ -373,6 +376,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_sync/torch/nodes.py \
 	python/ebsp/_sync/torch/optimizers.py \
 	python/ebsp/_sync/torch/quotients.py \
+	python/ebsp/_sync/torch/recorder.py \
 	python/ebsp/_sync/torch/statistics.py \
 	python/ebsp/_sync/torch/updates.py \
 	python/ebsp/_tree.py \

@@ -54,14 +54,20 @@ loses() {
 @test "a call that fails its test is left to its children" {
     splits 2 running_scale centred returns_loss padded_in_model noisy with_iterator hooked \
         conditioned inner_backward used_object structured sequence_first squeezed normed tied \
-        switched hooked_later
+        switched hooked_later attached_loss mixes_by_chance renormed beside_thread
+}
+
+# The lead's tests of these calls cost as much as the splits of three epochs save.
+# bats test_tags=torches,heavy
+@test "numbers that change, a penalty and unlike shapes leave something to split" {
+    EPOCHS=12 splits 2 scheduled penalty other_shapes
 }
 
 # bats test_tags=torches,heavy
 @test "several networks, penalties, checkpoints and unlike data give the lead's model" {
-    splits 2 gan penalty weighed_by_gradient adversarial checkpoints reentrant autocast \
+    splits 2 gan weighed_by_gradient adversarial checkpoints reentrant autocast \
         attacked attacked_often attacked_later adapter outer_adapter other_data other_rates \
-        other_shapes lead_evaluates dropout
+        lead_evaluates dropout
     stdout_has "apart from the random numbers of dropout"
 }
 

@@ -15,13 +15,13 @@ F, nn = torch.nn.functional, torch.nn
 from torch.utils.checkpoint import checkpoint  # noqa: E402
 
 from ebsp._checks.comparison import Cause, measure_pairs  # noqa: E402
-from ebsp._checks.torch.conditions import project  # noqa: E402
+from ebsp._sync.torch.recorder import project  # noqa: E402
 from ebsp._checks.torch.cut_tests import choose_parts  # noqa: E402
 from ebsp._checks.torch.exact import CutTest, Outcome, Samples  # noqa: E402
 from ebsp._data.torch.generators import TorchGenerators  # noqa: E402
 from ebsp._lockstep.torch.trainers import Task  # noqa: E402
 from ebsp._patch import losses  # noqa: E402
-from ebsp._state.torch import rollback  # noqa: E402
+from ebsp._state.torch import reach, rollback  # noqa: E402
 from ebsp._sync.calls import Collectives  # noqa: E402
 from ebsp._sync.torch.divisors import Divisors  # noqa: E402
 
@@ -306,7 +306,7 @@ def test_the_script_does_not_notice_the_further_passes(capsys):
 
 
 def test_the_last_of_very_many_layers_keeps_no_trace(monkeypatch):
-    monkeypatch.setattr(rollback, "_MOST_OBJECTS", 100)
+    monkeypatch.setattr(reach, "_MOST_OBJECTS", 100)
     layers = [nn.Linear(1, 1) for _ in range(50)]
     layers[-1].register_buffer("count", torch.zeros(1))
     with rollback.rolling_back(layers):

@@ -9,7 +9,10 @@ import dataclasses
 import itertools
 import logging
 import os
+import queue
+import random
 import signal
+import threading
 import time
 import types
 
@@ -317,6 +320,69 @@ def used_object():
 
     return fit(Wrapper(forward), lambda output, y: F.cross_entropy(
         output[0], y) + output[1].size.mean())
+
+
+class Attach(torch.autograd.Function):
+    @staticmethod
+    def forward(context, output, loss):
+        return output.clone()
+
+    @staticmethod
+    def backward(context, gradient):
+        return gradient, torch.ones(())
+
+
+def attached_loss():
+    def forward(self, x):
+        scores = self.inner(x)
+        return Attach.apply(scores, 0.1 * scores.square().mean())
+
+    return fit(Wrapper(forward))
+
+
+def scheduled():
+    """A number says in which calls the model mixes its rows."""
+    steps = itertools.count(1)
+    return fit(
+        Wrapper(lambda self, x, i: self.inner(x - x.mean(0) * (i % 7 == 0))),
+        lambda model, x, y: F.cross_entropy(model(x, next(steps)), y))
+
+
+def mixes_by_chance():
+    chance = random.Random(0)
+    return fit(Wrapper(lambda self, x: self.inner(
+        x - x.mean(0) * (chance.random() < 0.3))))
+
+
+def renormed():
+    """The vectors reach their limit only after some steps."""
+    table = nn.Embedding(40, 4, max_norm=0.2)
+    nn.init.normal_(table.weight, std=0.03)
+    model = nn.Sequential(table, layers())
+    return fit(model, batches=(((x[:, 0] * 30).long() % 40, y)
+                               for x, y in epochs()),
+               opt=torch.optim.SGD(model.parameters(), 1))
+
+
+penalties = []
+
+
+def beside_thread():
+    def forward(self, x):
+        penalties.append((scores := self.inner(x)).square().mean())
+        return scores
+
+    def prefetch():
+        for batch in [*zip(X.split(8), Y.split(8))] * EPOCHS + [None]:
+            ready.put(batch)
+
+    def loss(scores, y):
+        total = sum(penalties.pop() for _ in range(len(penalties)))
+        return F.cross_entropy(scores, y) + total
+
+    ready = queue.Queue(2)
+    threading.Thread(target=prefetch, daemon=True).start()
+    return fit(Wrapper(forward), loss, iter(ready.get, None))
 
 
 # ---- calls with other forms ----
@@ -632,15 +698,16 @@ def long_and_short():
 
 
 def couples_later():
+    """The number that decides it is no setting of the call."""
     def forward(self, x):
-        return self.inner(x - x.mean(0) * (self.step > 8))
+        return self.inner(x - x.mean(0) * (clock.step > 8))
 
     def batches():
-        for model.step, batch in enumerate(epochs(load(4)), 1):
+        for clock.step, batch in enumerate(epochs(load(4)), 1):
             yield batch
 
-    model = Wrapper(forward)
-    return fit(model, batches=batches())
+    clock = types.SimpleNamespace()
+    return fit(Wrapper(forward), batches=batches())
 
 
 def unreadable():

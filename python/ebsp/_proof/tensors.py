@@ -13,7 +13,7 @@ from torch.nn import Module
 from torch.utils.data import DataLoader
 
 from .. import _process
-from .._checks.torch.conditions import Conditions, multiply, project
+from .._checks.torch.conditions import Conditions, multiply
 from .._data.collation import Collation, Misfit
 from .._data.feeds import Samples
 from .._data.torch.generators import TorchGenerators
@@ -27,6 +27,7 @@ from .._patch.files import wrap_function
 from .._patch.pytorch import uncompiled
 from .._state.torch.tensors import Tensors, as_list
 from .._sync.torch.divisors import Rehearsal
+from .._sync.torch.recorder import project
 from . import finding
 from .trials import Trials
 

@@ -27,7 +27,8 @@ from .channel import Channel, Stage
 from .forms import Form, can_put_off, put_off
 from .plans import Plan, join, resize, take, take_input
 from .sketches import find_rounding
-from .testing import OTHER_ROWS, Failure, are_alike, take_snapshot
+from .testing import OTHER_ROWS
+from .trials import Failure, are_alike, take_snapshot
 
 Gradients = Sequence[Any]  # tensors, or None where there is no gradient
 Normalize = Callable[[batch_norm.Call], "Tensor | None"]

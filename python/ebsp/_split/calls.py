@@ -2,7 +2,7 @@
 """Decides which calls of modules are split, and makes the members agree.
 
 The lead tests each kind of call. It repeats the test now and then, and when
-the script has switched something in the module. It tells the plan before each
+the script has changed a setting of the call. It tells the plan before each
 call that is split. A call that stays whole needs no message until its next
 test, and the calls of its children are tried in its place.
 """
@@ -35,12 +35,13 @@ from .forms import Form
 from .passes import Passes
 from .plans import Plan, count_rows, take
 from .sketches import are_close, sketch_inputs, sketch_weights
-from .testing import Failure, Test, Work, count_bytes, read_settings
+from .testing import Test, Work, count_bytes, read_settings
+from .trials import SHARED, Failure
 
 _WAITS = 32, 128, 512  # calls from one test to the next
 _RETRY = 4  # calls, after the lead has not come to one
 _MOST_KINDS = 16  # of one module
-_MOST_SETTINGS = 16  # with which one kind is tested at once
+_MOST_SETTINGS = 4  # with which one kind is tested, before it stays whole
 _LEAST_TRIPS = 2
 _MOST_CREDIT, _MOST_DEBT = 1.0, 0.3  # seconds; see Calls._count_evaluation
 # One timing cannot show whether a program with calls of less than so many
@@ -62,11 +63,19 @@ class _Kind:
     was_split: bool = False  # since its last test
     has_norm: bool = False
     seconds: float = 0  # of the whole call, in the last test
-    settings: set[int] = field(default_factory=set)  # that were tested
+    settings: set[int] = field(default_factory=set)  # that have passed
     veto: Plan | None = None  # which no later test changes
 
     def keep_whole(self, plan: Plan) -> None:
         self.veto, self.n_left = plan, 0
+
+    def meet(self, settings: int) -> None:
+        """No call is split under settings that have not passed a test."""
+        if settings not in self.settings:
+            if len(self.settings) == _MOST_SETTINGS:
+                self.keep_whole(Plan("it gets numbers that change"))
+            self.settings.add(settings)
+            self.n_left, self.was_split = -1, False
 
 
 class Calls:
@@ -207,10 +216,8 @@ class Calls:
             args, options = arguments.fill(tensors)
             return Form(self._call_module(module, *args, **options))
 
-        if self._group.leads and len(kind.settings) < _MOST_SETTINGS and (
-                settings := read_settings(module)) not in kind.settings:
-            kind.settings.add(settings)
-            kind.n_left, kind.was_split = -1, False
+        if self._group.leads:
+            kind.meet(read_settings(module, arguments))
         if kind.n_left < 0:
             self.run.stopwatch.spoil()
             if self._group.leads:
@@ -253,13 +260,18 @@ class Calls:
         test = Test(module, arguments, compute, self.run)
         try:
             self._is_testing = True
-            with self.computing(test.normalize):
+            with self.computing(test.trials.normalize):
                 plan = kind.veto or test.make_plan(self._weigh,
                                                    group.client.start.least)
         finally:
             self._is_testing = False
         if not plan.reason:
             group.count_compared()
+        elif plan.reason == SHARED and not kind.veto:
+            kind.keep_whole(plan := plan._replace(is_final=True))
+            group.doubt(f"the test of {name} may have left a change in an "
+                        "object of another thread", "give that thread only "
+                        "the objects that it needs", can_check=False)
         elif kind.was_split and not kind.veto and (
                 plan.reason not in testing.HARMLESS):
             group.doubt(f"calls of {name} were split, but it has failed a "
@@ -270,8 +282,9 @@ class Calls:
             group.warn(f"a compiled module stays whole, because {plan.reason}")
         if plan.reason:
             self.account.note_obstacle(test.seconds, name, plan.reason)
-        kind.plan, kind.was_split, kind.has_norm = plan, False, test.has_norm
-        kind.seconds = test.seconds
+            kind.settings.clear()
+        kind.plan, kind.was_split = plan, False
+        kind.seconds, kind.has_norm = test.seconds, test.trials.has_norm
         kind.n_left = _WAITS[min(kind.n_tests, len(_WAITS) - 1)]
         kind.n_tests += 1
 

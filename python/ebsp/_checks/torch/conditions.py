@@ -12,11 +12,7 @@ from torch.nn import Module
 
 from ... import _nested
 from ..._patch import pytorch
-from ..._state.torch.table import as_real
 from ..comparison import Kind, Precision, Trial
-
-_WIDTH = 251  # of a projection; a prime, so that no matrix has such rows
-_N_PIECES, _LEAST_PIECE = 32, 1 << 14  # in which a tensor is projected
 
 _LEAST = 1e-4  # long sums in float32 may err by that much
 # A GPU adds in no fixed order, and may multiply float32 with ten bits (TF32).
@@ -24,25 +20,6 @@ _GPU_REPEAT, _GPU_HALF_REPEAT, _GPU_SHIFT = 5e-3, 3e-2, 3e-5
 _SHIFT = 8  # units in the last place
 # The side to which a pass leans, and a factor that spoils the last bit.
 _ERRORS = {Kind.UP: (1, 0.71), Kind.DOWN: (-1, 0.63)}
-
-
-def project(gradient: Tensor) -> Any:
-    """A few sums of its numbers with random signs, in main memory. That is
-    linear, and keeps the norm to about 5 %."""
-    if gradient.is_sparse:
-        gradient = gradient.cpu().to_dense()
-    x = as_real(gradient)
-    if x.numel() <= _WIDTH:
-        return x.flatten().cpu().double().clone()
-    generator, total = torch.Generator().manual_seed(0), torch.zeros(
-        _WIDTH, dtype=torch.float32, device=x.device)
-    for piece in x.chunk(min(x.numel() // _LEAST_PIECE + 1, _N_PIECES)):
-        rows = total.new_zeros(-(-piece.numel() // _WIDTH), _WIDTH)
-        rows.view(-1)[:piece.numel()].view(piece.shape).copy_(piece)
-        bits = torch.empty(len(rows), 1, device="cpu").random_(
-            2, generator=generator)
-        total += rows.mul_((2 * bits - 1).to(rows)).sum(0)
-    return total.cpu().double()
 
 
 def multiply(losses: list[Tensor], factor: float) -> list[Tensor]:

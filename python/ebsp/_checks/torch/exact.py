@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import contextlib
 import copy
-import functools
 import math
 from typing import Any, Callable, Iterator, NamedTuple
 
@@ -24,13 +23,12 @@ from ..._lockstep.torch.trainers import Task
 from ..._objects import is_own
 from ..._patch import pytorch
 from ..._state.torch import rollback
-from ..._state.torch.tensors import as_list
 from ..._sync.calls import Collectives
-from ..._sync.torch import nodes
 from ..._sync.torch.divisors import Divisors, Rehearsal
+from ..._sync.torch.recorder import Recorder, project
 from .. import comparison
-from ..comparison import LOSS, Cause, Gradient, Kind, Measured, Trial
-from .conditions import Conditions, list_layers, multiply, project
+from ..comparison import LOSS, Cause, Kind, Measured, Trial
+from .conditions import Conditions, list_layers, multiply
 
 Load = Callable[[range], Any]
 
@@ -207,90 +205,26 @@ class CutTest:
         return made
 
 
-class _Recorder:
-    """Takes the loss and the gradient of one pass, and leaves `grad` as it
-    was. A reentrant checkpoint rules out torch.autograd.grad."""
+class _Recorder(Recorder):
+    """It also takes the loss of the pass, and multiplies it by `factor`."""
 
     def __init__(self, model: Module, means: Rehearsal, trial: Trial,
                  factor: float) -> None:
-        self._model, self._means = model, means
-        self._trial, self._factor = trial, factor
-        self.gradient: Gradient = {}
+        super().__init__(dict(model.named_parameters()), factor)
+        self._means, self._trial = means, trial
         self.weight: float = len(trial.rows)
-        self._stack = contextlib.ExitStack()
-        self._leaves: set[Tensor] = set()
-        self._n_passes = self._depth = 0
-        # Beside older gradients a new one is dropped when the next comes, and
-        # the two largest old ones of each device make room for these two.
-        older = sorted((x.grad for x in model.parameters()
-                        if x.grad is not None), key=torch.numel)
-        self._older: list[Tensor] = []
-        for device in {x.device for x in older}:
-            self._older += [x for x in older if x.device == device][-2:]
-        self._last: Tensor | None = None  # that has got a gradient
+        self._n_passes = 0
 
     def weigh(self, weight: float | None) -> None:
         self.weight = self.weight if weight is None else weight
 
-    @contextlib.contextmanager
-    def recording(self) -> Iterator[None]:
-        with self._stack, pytorch.replacing_backward(self._backward):
-            x: Any
-            for name, x in self._model.named_parameters():
-                if x.requires_grad:
-                    self._set_aside(x)
-                    self._stack.enter_context(x.register_hook(
-                        functools.partial(self._take, name, x)))
-            for gradient in self._older:
-                self._stack.enter_context(_in_main_memory(gradient))
-            self._stack.callback(self._drop_last)  # before those come back
-            yield
-
-    def _set_aside(self, leaf: Tensor) -> None:
-        if leaf not in self._leaves:
-            self._leaves.add(leaf)
-            self._stack.enter_context(pytorch.without_gradient(leaf))
-
-    def _backward(self, own: Any, tensors: Any, *args: Any,
-                  **options: Any) -> None:
-        if not self._depth:
-            losses = as_list(tensors)
-            self._means.settle(self.weight, self._trial.kind < Kind.FIRST,
-                               self._n_passes, losses)
-            self._n_passes += 1
-            for x in losses:
-                self._add(LOSS, project(x.sum()))
-            for leaf in nodes.list_leaves(losses):
-                self._set_aside(leaf)
-            tensors = multiply(losses, self._factor)
-        self._depth += 1
-        own(tensors, *args, **options)
-        self._depth -= 1
-
-    def _take(self, name: str, parameter: Tensor,
-              gradient: Tensor | None) -> None:
-        self._drop_last()
-        self._last = parameter
-        if gradient is not None:
-            self._add(name, project(gradient) / self._factor)
-
-    def _drop_last(self) -> None:
-        if self._older and self._last is not None:
-            self._last.grad = None
-
-    def _add(self, name: str, x: Tensor) -> None:
-        self.gradient[name] = self.gradient.get(name, 0) + x
-
-
-@contextlib.contextmanager
-def _in_main_memory(x: Tensor) -> Iterator[None]:
-    device = x.device
-    if x.is_cuda and not x.is_sparse and pytorch.owns_memory(x):
-        x.data = x.data.cpu()
-    try:
-        yield
-    finally:
-        x.data = x.data.to(device)
+    def _begin_pass(self, losses: list[Tensor]) -> list[Tensor]:
+        self._means.settle(self.weight, self._trial.kind < Kind.FIRST,
+                           self._n_passes, losses)
+        self._n_passes += 1
+        for x in losses:
+            self._add(LOSS, project(x.sum()))
+        return multiply(losses, self._factor)
 
 
 def _distort(x: Any) -> Any:

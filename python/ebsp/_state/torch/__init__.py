@@ -11,6 +11,7 @@
     settings.py   those of the script that a checkpoint overrides
     untrained.py  the tensors that the script changes without a gradient
     rollback.py   takes back what a further pass changes in the script
+    reach.py      finds the objects that such a pass may change
     kinds.py      generators and copies of the model in keep=
     values.py     tensors of every kind in a state
     anatomy.py    the dense tensors of which any other is made

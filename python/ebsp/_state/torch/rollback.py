@@ -2,9 +2,8 @@
 """Takes back what a further pass has changed in the script's objects.
 
 A pass may append its loss to a list, count its samples, or update a meter.
-Such values are in the attributes of the model and the trainer, or the script's
-own code reaches them: in its modules, classes, closures and objects. What is
-in a file, or in an object of another library, cannot be taken back.
+reach.py finds such values. What is in a file, or in an object of another
+library, cannot be taken back.
 
 Small tensors are copied beforehand. Parameters and large tensors are copied
 only when the pass writes to them. All copies lie in main memory.
@@ -18,77 +17,28 @@ import pickle
 import random
 import re
 import sys
-import threading
-import traceback
 from collections import deque
-from types import CellType, FunctionType, ModuleType
 from typing import (Any, Callable, ContextManager, Iterable, Iterator,
                     NamedTuple, Sequence)
 
 import torch
 from torch import Tensor
-from torch.nn import Module, Parameter
+from torch.nn import Parameter
 from torch.overrides import TorchFunctionMode
-from torch.utils.data import Dataset
 
 from ... import _nested, _objects
 from ..._patch import pytorch
-from ..._script import get_module, is_of_script
-from . import dense
-from .anatomy import is_dense, is_subclass, strip
+from ..._script import is_of_script
+from . import dense, reach
+from .anatomy import is_dense, strip
+from .reach import CELLS, MOST_ITEMS, is_restored
 
-# Larger ones hold data or weights, and are no counter or log.
-_MOST_ITEMS, _MOST_NUMBERS = 1 << 14, 1 << 20
-_MOST_OBJECTS = 1 << 18  # that are looked at
-_MOST_FOR_ROOT = 64  # further ones, so that any number of layers is covered
+_MOST_NUMBERS = 1 << 20  # a larger tensor is no counter or log
 _MOST_COPIED = 1 << 24  # numbers of all tensors
 # The globals in which torch.compile keeps its code.
 _OF_COMPILER = re.compile(r"__.*|.*_\d+_c\d+")
 # The functions of PyTorch that write to their first argument.
 _WRITES = re.compile(r".*[^_]_|__setitem__|__i(?!n|ter).*")
-
-
-def _has_other_thread() -> bool:
-    """Whether one runs code of the script. Its changes must stay."""
-    return any(is_of_script(get_module(frame))
-               for thread, top in sys._current_frames().items()
-               if thread != threading.get_ident()
-               for frame, _ in traceback.walk_stack(top))
-
-
-def _is_restored(kind: type) -> bool:
-    """A library may repack its own kind of parameter in a pass, and note that
-    where it cannot be taken back."""
-    return issubclass(kind, Tensor) and (
-        kind is Parameter or Parameter not in kind.__mro__
-        or is_of_script(kind.__module__))
-
-
-def _list_items(x: Any) -> dict[Any, Any]:
-    is_container = issubclass(type(x), (dict, list, tuple))
-    return (_objects.list_parts(x, n_entries=_MOST_ITEMS)
-            if is_container and len(x) <= _MOST_ITEMS else {})
-
-
-def _list_holders(x: Any) -> Iterable[Any]:
-    """The dictionaries and cells in which the script's code can assign."""
-    kind = type(x)
-    if kind is ModuleType:
-        return [vars(x)] if is_of_script(x.__name__) else []
-    if kind is FunctionType:
-        is_own = is_of_script(str(x.__globals__.get("__name__")))
-        return [x.__globals__, *(x.__closure__ or ())] if is_own else []
-    if kind is CellType:
-        with contextlib.suppress(ValueError):  # it may be empty
-            return [x.cell_contents]
-    if issubclass(kind, type):
-        return _objects.list_members(x)
-    if _is_restored(kind) and is_subclass(x):
-        return [vars(x)]
-    if issubclass(kind, Module) or (_objects.is_own(x)
-                                    and not issubclass(kind, Dataset)):
-        return [kind, vars(x)] if kind.__dictoffset__ else [kind]
-    return []
 
 
 class _Saved(NamedTuple):
@@ -108,15 +58,15 @@ def _remember(x: Any) -> _Saved | None:
         return _Saved(x.bit_generator.state,
                       functools.partial(setattr, x.bit_generator, "state"))
     if numpy and kind is numpy.ndarray:
-        if x.size <= _MOST_ITEMS and x.flags.writeable:
+        if x.size <= MOST_ITEMS and x.flags.writeable:
             return _Saved(x.copy(), functools.partial(numpy.copyto, x))
-    elif kind is CellType:
+    elif kind in CELLS:
         with contextlib.suppress(ValueError):
             return _Saved(x.cell_contents,
                           functools.partial(setattr, x, "cell_contents"))
-    elif issubclass(kind, dict) and len(x) <= _MOST_ITEMS:
+    elif issubclass(kind, dict) and len(x) <= MOST_ITEMS:
         return _Saved(dict(dict.items(x)), functools.partial(_restore_dict, x))
-    elif kind in (list, deque, set) and len(x) <= _MOST_ITEMS:
+    elif kind in (list, deque, set) and len(x) <= MOST_ITEMS:
         return _Saved(list(x), functools.partial(_restore_items, x))
     return None
 
@@ -127,7 +77,7 @@ def _find_change(x: Any, before: Any) -> list[Any]:
     if not (saved := _remember(x)):
         return [x]
     now = saved.content
-    if type(x) is CellType:
+    if type(x) in CELLS:
         return [now] * (now is not before)
     if isinstance(x, dict):
         return [*before.keys() - now.keys(), *(
@@ -140,11 +90,15 @@ def _find_change(x: Any, before: Any) -> list[Any]:
 
 def _find_memory(x: Any) -> int:
     """The address of a dense tensor's storage, and 0 for anything else."""
-    if not _is_restored(type(x)) or not is_dense(x) or x.is_inference():
+    if not is_restored(type(x)) or not is_dense(x) or x.is_inference():
         return 0
     with contextlib.suppress(RuntimeError):  # under vmap it has none
         return int(x.data_ptr() - x.storage_offset() * x.element_size())
     return 0
+
+
+def _get_shape(x: Any) -> tuple[int, ...]:
+    return tuple(x.shape) if isinstance(x, Tensor) and is_dense(x) else ()
 
 
 class _Tensors(TorchFunctionMode):  # type: ignore[misc]
@@ -158,6 +112,9 @@ class _Tensors(TorchFunctionMode):  # type: ignore[misc]
         self._in_graphs = {id(x) for x in self._data if not x.is_leaf}
         self.has_read_graph = False
         self.types: set[torch.dtype] = set()  # of all results
+        self.trace = 0
+        self.writes: list[Any] = []  # the shapes of the arguments of each
+        self._memories = set(map(_find_memory, self._data))
         self._copies: dict[Tensor, Tensor] = {}
         self._watched: dict[int, list[Tensor]] = {}  # by their memory
         n_left = _MOST_COPIED
@@ -174,18 +131,22 @@ class _Tensors(TorchFunctionMode):  # type: ignore[misc]
 
     def __torch_function__(self, func: Any, types: Any, args: Any = (),
                            kwargs: Any = None) -> Any:
-        kwargs = kwargs or {}
+        kwargs, name = kwargs or {}, getattr(func, "__name__", "")
         written = kwargs.get("out")
-        if _WRITES.fullmatch(getattr(func, "__name__", "")):
+        if _WRITES.fullmatch(name):
             written = args[:1] or kwargs
         elif kwargs.get("inplace") or kwargs.get("max_norm"):
             written = args
         for target in () if written is None else _nested.walk(written):
-            for x in self._watched.pop(_find_memory(target), ()):
+            if (memory := _find_memory(target)) in self._memories:
+                self.writes.append([_get_shape(x) for x
+                                    in _nested.walk([args, kwargs])])
+            for x in self._watched.pop(memory, ()):
                 self._copy(x)
         result = func(*args, **kwargs)
         if isinstance(result, Tensor):
             self.types.add(result.dtype)
+            self.trace = hash((self.trace, name, _get_shape(result)))
             if self._in_graphs and result.grad_fn:
                 self.has_read_graph |= not self._in_graphs.isdisjoint(
                     map(id, _nested.walk([args, kwargs])))
@@ -233,12 +194,6 @@ def _restore_items(x: Any, saved: list[Any]) -> None:
         (x.update if isinstance(x, set) else x.extend)(saved)
 
 
-def _find(roots: Iterable[Any], enter: Any) -> dict[int, Any]:
-    parts = dict(enumerate(roots))
-    most = _MOST_OBJECTS + _MOST_FOR_ROOT * len(parts)
-    return {id(x): x for _, x in _objects.walk(parts, enter, most)}
-
-
 class Snapshot:
     """The attributes of some owners and the items of `held` containers, and
     all that the script's code reaches from these owners and from `script`."""
@@ -246,10 +201,10 @@ class Snapshot:
     def __init__(self, owners: Sequence[object],
                  held: Iterable[object] = (),
                  script: Iterable[object] = ()) -> None:
-        self.near = _find([*map(vars, owners), *held], _list_items)
-        far = {} if _has_other_thread() else _find(
-            [*owners, *script],
-            lambda x: _list_items(x) or dict(enumerate(_list_holders(x))))
+        self.near = reach.find_near(owners, held)
+        far, shared = reach.find_far(owners, script)
+        self._shared = [(x, saved) for key, x in shared.items()
+                        if key not in self.near and (saved := _remember(x))]
         self._found = {**self.near, **far}
         self._tensors = _Tensors(self._found.values())
         self._saved = {key: saved for key, x in self._found.items()
@@ -265,11 +220,30 @@ class Snapshot:
         """Those in which the passes have computed."""
         return self._tensors.types
 
+    @property
+    def trace(self) -> int:
+        """A hash of the functions of PyTorch that the pass has called, with
+        the shapes of their results."""
+        return self._tensors.trace
+
+    def has_drawn(self) -> bool:
+        """Whether the pass has used one of the script's own generators."""
+        return any(_find_change(x, saved.content)
+                   for key, saved in self._saved.items()
+                   if _objects.is_generator(x := self._found[key]))
+
+    def has_changed_shared(self) -> bool:
+        """Such an object stays as it is, as another thread may have done it.
+        """
+        return any(_find_change(x, saved.content) for x, saved in self._shared)
+
     def list_changes(self) -> dict[int, list[Any]]:
         """The new values in each object that the pass has changed, by its id.
-        """
+        The entry 0 describes the writes to tensors, which may change them only
+        with later values, as `max_norm` does."""
         found = {key: _find_change(self._found[key], saved.content)
                  for key, saved in self._saved.items()}
+        found[0] = self._tensors.writes
         return {**{key: x for key, x in found.items() if x},
                 **self._tensors.list_changes()}
 
@@ -279,6 +253,7 @@ class Snapshot:
         What a module of the script does when it is imported happens only once,
         and so must stay."""
         imported = set(sys.modules)
+        self._tensors.trace, self._tensors.writes = 0, []
         try:
             with contextlib.redirect_stdout(io.StringIO()), self._tensors:
                 yield

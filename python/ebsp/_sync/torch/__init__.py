@@ -11,5 +11,6 @@
     cross_entropy.py  what a mean of cross entropies divides by
     divisors.py       cross entropies with class weights or ignored labels
     quotients.py      finds those that the script divides itself
+    recorder.py       takes the gradient of a test's pass
     nodes.py          the nodes of the graph of a backward pass
 """
