@@ -112,8 +112,7 @@ class _Tensors(TorchFunctionMode):  # type: ignore[misc]
         self._in_graphs = {id(x) for x in self._data if not x.is_leaf}
         self.has_read_graph = False
         self.types: set[torch.dtype] = set()  # of all results
-        self.trace = 0
-        self.writes: list[Any] = []  # the shapes of the arguments of each
+        self.forget_pass()
         self._memories = set(map(_find_memory, self._data))
         self._copies: dict[Tensor, Tensor] = {}
         self._watched: dict[int, list[Tensor]] = {}  # by their memory
@@ -125,6 +124,10 @@ class _Tensors(TorchFunctionMode):  # type: ignore[misc]
                 self._copy(x)
             else:
                 self._watched.setdefault(_find_memory(x), []).append(x)
+
+    def forget_pass(self) -> None:
+        self.trace = 0
+        self.writes: list[Any] = []  # the shapes of the arguments of each
 
     def _copy(self, x: Tensor) -> None:
         self._copies[x] = dense.copy(self._data[x], torch.device("cpu"))
@@ -253,7 +256,7 @@ class Snapshot:
         What a module of the script does when it is imported happens only once,
         and so must stay."""
         imported = set(sys.modules)
-        self._tensors.trace, self._tensors.writes = 0, []
+        self._tensors.forget_pass()
         try:
             with contextlib.redirect_stdout(io.StringIO()), self._tensors:
                 yield
