@@ -86,6 +86,11 @@ def is_lockstep() -> bool:
     return bool(os.environ.get("EBSP_LOCKSTEP"))
 
 
+def get_policy() -> str:
+    """The name of the run's policy, without its options."""
+    return os.environ.get("EBSP_POLICY", "").partition(":")[0]
+
+
 def get_batch_norm() -> str:
     """The option --batch-norm of the run: "auto", "sync" or "local"."""
     return os.environ.get("EBSP_BATCH_NORM", "auto")

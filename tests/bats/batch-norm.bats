@@ -47,18 +47,30 @@ says() {
 }
 
 # bats test_tags=slow
-@test "the statistics stay local over a slow link, unless the option says otherwise" {
-    trains plain --net 1:delay=300
+@test "the statistics are local only by the option, or under auto over a slow link" {
+    trains plain --net 1:delay=100
+    says 'same: True'
+    trains plain --net 1:delay=300 -p auto:most_steps=1
     stdout_has "$by_share"
     stderr_has 'round trips would slow the run'
-    trains 'plain plain' --net 1:delay=30 --batch-norm sync
-    says 'same: True'
+    trains 'plain plain' --net 1:delay=30 -p auto --batch-norm sync
+    [[ $output != *"$by_share"* ]]
     trains plain --batch-norm local
     says 'same: False'
     stdout_has "$by_share"
     json_true run/job.json '.batch_norm == "local"'
     expect 3 run -n 2 -p bsp --batch-norm sync -- true
     stderr_has 'use -p balance'
+}
+
+# bats test_tags=slow
+@test "where exact statistics leave no gain, the other worker rests, and the run says why" {
+    needs torch
+    real_times
+    expect 0 run -n 2 -p balance --net 1:delay=50 -- "$python" "$programs/batch_norm.py" \
+        plain plain plain plain plain plain plain plain
+    says 'same: True'
+    [ "$(grep -c 'batch-norm local. saves the [0-9]* ms.* as DDP does' <<<"$stderr")" -eq 1 ]
 }
 
 # bats test_tags=slow
@@ -79,10 +91,49 @@ says() {
 # bats test_tags=slow
 @test "compiled code keeps its graph, unless the option asks for exactness" {
     need_newest_python
-    trains compiled
-    stdout_has "$by_share"
+    trains 'compiled compiled' --max-batch 0:8 --on-worker-loss abort
+    says 'same: True'
+    stderr_has 'one worker computes each mini-batch, because its code hides'
+    [[ $output != *'result: different'* ]]
     trains compiled --batch-norm sync
     says 'same: True'
+}
+
+# bats test_tags=slow
+@test "a layer with statistics of its own is left to one worker, and refused if none has room" {
+    trains by_hand --max-batch 0:8
+    says 'same: True'
+    expect 1 run -n 2 --max-batch '0:5;1:5' -- "$python" "$programs/batch_norm.py" by_hand
+    stderr_has 'BatchNorm cannot be exact, because the code hides one'
+    trains by_hand --batch-norm local
+    stdout_has "$by_share"
+}
+
+# bats test_tags=slow
+@test "a trainer with compiled BatchNorm is exact" {
+    need_newest_python
+    cat >fit.py <<'END'
+import os, lightning, torch
+from torch import nn
+class Net(lightning.LightningModule):
+    def training_step(self, x):
+        return (self.net(x) * x).sin().mean()
+    def configure_optimizers(self):
+        return torch.optim.SGD(self.parameters(), 0.5)
+torch.manual_seed(0)
+net = Net()
+net.net = torch.compile(nn.Sequential(nn.Linear(3, 3), nn.BatchNorm1d(3)),
+                        backend="aot_eager", fullgraph=True)
+lightning.Trainer(max_epochs=2, barebones=True, accelerator="cpu").fit(
+    net, torch.utils.data.DataLoader(torch.randn(64, 3), 8))
+if os.path.exists("alone"):
+    torch.testing.assert_close(net.state_dict(), torch.load("alone"))
+else:
+    torch.save(net.state_dict(), "alone")
+END
+    "$python" fit.py
+    expect 0 run -n 2 -p "$EBSP_BUILDDIR/tests/tools/restless.so" -- "$python" fit.py
+    grep -qxE 'result: (as the script alone|no difference found)' <<<"$output"
 }
 
 # bats test_tags=slow

@@ -34,8 +34,9 @@ def test_a_layer_saves_only_its_input_and_keeps_its_format(dtype, limit):
 @pytest.mark.parametrize("is_near, trip_ms, pass_ms, n_exact", [
     (1, 500, 1, 9), (0, 0.1, 1, 9), (0, 1, 300, 9), (0, 1, 100, 2),
     (0, 20, 9000, 0)])
-def test_the_run_decides_once(monkeypatch, is_near, trip_ms, pass_ms, n_exact):
+def test_auto_decides_once(monkeypatch, is_near, trip_ms, pass_ms, n_exact):
     monkeypatch.setenv("EBSP_NEAR", str(is_near))
+    monkeypatch.setenv("EBSP_POLICY", "auto:gain=0.1")
     monkeypatch.setattr(norm_cost, "monotonic_ns",
                         itertools.count(1, trip_ms * 1e6).__next__)
     group = Mock(gather=lambda what, own: {0: own},
@@ -51,3 +52,10 @@ def test_the_run_decides_once(monkeypatch, is_near, trip_ms, pass_ms, n_exact):
     newcomer.on_load(state, True)
     newcomer.look(50)
     assert newcomer.is_local == cost.is_local
+
+
+def test_a_checkpoint_with_local_statistics_goes_on_exactly(monkeypatch):
+    monkeypatch.setenv("EBSP_POLICY", "balance")
+    cost = norm_cost.NormCost(None, True)
+    cost.on_load({"batch norm": [True, 2]}, False)
+    assert not (cost.is_local or cost.may_be_local())

@@ -56,6 +56,13 @@ def compiled(net, x, i):
                  x, i)
 
 
+def by_hand(net, x, i):
+    """The first layer takes its statistics without PyTorch's function."""
+    y = net[0](x)
+    y = (y - y.mean(0)) * net[1].weight[:, None]
+    return plain(lambda _: net[2:](y), x, i)
+
+
 def branch(net, x, i):
     return plain(net, x, i) if i[0] % 8 else net[0](x).mean()
 

@@ -92,7 +92,7 @@ class LockstepRun:
                               self.all_reduce, local, self._batches,
                               is_sum=reduction == "sum")
         self.evaluation = Evaluation(group, replica, passes, membership, local)
-        self._sizes = Sizes(group, replica, passes)
+        self.sizes = Sizes(group, replica, passes)
         self._broadcasts = Broadcasts(group, replica, membership)
         self.ending = Ending(group, replica, epochs, passes, membership,
                              local, self._broadcasts, self.listeners)
@@ -337,7 +337,7 @@ class LockstepRun:
             self.ending.finish()
 
     def _end_with(self, error: BaseException) -> None:
-        self._sizes.blame(error)
+        self.sizes.blame(error)
         if self.windowing:
             self.windowing.blame(error)
         self.ending.explain(error)

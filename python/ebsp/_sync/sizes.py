@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A script that fails on a share of a shape that it never sees alone.
+"""A script that fails on a share of a shape that it never sees alone, or that
+computes something else on it.
 
-The worker that fails tells the coordinator, and from then on one worker
+The worker that finds this tells the coordinator, and from then on one worker
 computes each mini-batch. The coordinator repeats that in all results, so it
 outlives the workers.
 """
@@ -22,6 +23,7 @@ _EARLY_STEPS = 50
 class Sizes:
     def __init__(self, group: Group, replica: Replica, passes: Passes) -> None:
         self._group, self._replica, self._passes = group, replica, passes
+        self._is_in_time = False  # no share has been computed wrongly
         group.call_on_bad_share(self._follow)
 
     def blame(self, error: BaseException) -> None:
@@ -40,9 +42,20 @@ class Sizes:
             "as squeeze() with an axis does")
         if not group.cutter.can_hold(cut.size):
             return
-        group.client.report(_abi.REPORT_BAD_SHARE, samples=_abi.RESULT_NO_CUTS)
+        self._report()
         if self._is_early():
             group.client.report(_abi.REPORT_TOO_FAR)
+
+    def forbid_shares(self, is_divided: bool) -> None:
+        """The pass under way is wrong for a share. If it `is_divided`, this
+        returns only when it is too late to start again."""
+        self._is_in_time = not is_divided
+        self._report()
+        self._follow()
+
+    def _report(self) -> None:
+        self._group.client.report(_abi.REPORT_BAD_SHARE,
+                                  samples=_abi.RESULT_NO_CUTS)
 
     def _is_in_step(self) -> bool:
         passes = self._passes
@@ -54,7 +67,7 @@ class Sizes:
                 and not _process.has_left_training())
 
     def _follow(self) -> None:
-        if self._is_early():
+        if self._is_early() and not self._is_in_time:
             self._group.client.report(_abi.REPORT_TOO_FAR)
-            exit_now(1, "ebsp: a worker has failed on its share, so all "
+            exit_now(1, "ebsp: the script cannot take a share, so all "
                      "start again with whole mini-batches")

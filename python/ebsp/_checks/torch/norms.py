@@ -43,12 +43,17 @@ def name_norms(group: Group, model: Module, composes: bool = False) -> None:
 
 def has_bypassed(run: TorchRun, losses: Any) -> bool:
     """Whether such a layer has a part in these losses. The graph shows that
-    only for one whose weight is trained."""
-    weights = [getattr(x, "weight", None)
-               for x in _list_norms(run.tensors.whole)
-               if not run.batch_norm.calls.has_seen(x)]
+    only for one whose weight is trained. Any other one is taken to have a part
+    if there is compiled code."""
+    unseen = [x for x in _list_norms(run.tensors.whole)
+              if not run.batch_norm.calls.has_seen(x)]
+    weights = [getattr(x, "weight", None) for x in unseen]
     if not all(x is not None and x.requires_grad for x in weights):
-        run.group.judge(_abi.REPORT_UNCHECKED, "a BatchNorm may have run "
-                        "where ebsp cannot see it", can_check=False)
+        if pytorch.has_compiled() or any(isinstance(x, ScriptModule)
+                                         for x in unseen):
+            return True
+        if run.is_divided():
+            run.group.judge(_abi.REPORT_UNCHECKED, "a BatchNorm may have run "
+                            "where ebsp cannot see it", can_check=False)
     return bool(weights) and not set(weights).isdisjoint(nodes.list_leaves(
         x for x in as_list(losses) if isinstance(x, Tensor)))

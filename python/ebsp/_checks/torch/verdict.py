@@ -7,9 +7,11 @@ twice.
 """
 from __future__ import annotations
 
+from collections import Counter
 from typing import Any
 
-from ... import _abi
+from ... import _abi, _process
+from ..._group.cuts import Cut
 from ..._group.events import Listener
 from ..._group.passes import Pass
 from ..._lockstep.torch.run import TorchRun
@@ -21,6 +23,8 @@ from .norms import has_bypassed, name_norms
 _NORM_PASSES = 8  # are examined, because one may leave out some layers
 _UNTESTED = "a run cannot test the cut mini-batches of this loop"
 _BY_SHARE = "BatchNorm normalizes each share by itself"
+_NO_ROOM = ("the code hides one, and no worker has room for a mini-batch; "
+            "choose `--batch-norm sync` under torch.compile, or else `local`")
 
 
 class Verdict(Listener):
@@ -29,7 +33,7 @@ class Verdict(Listener):
         self._noise = Noise(run.generators)
         self._has_trainer = False  # which tests the cut before its passes
         self._has_begun = self._has_cut = self._has_shared = False
-        self._n_norm_passes = 0
+        self._n_norm_passes: Counter[bool] = Counter()  # by `is_divided`
 
     def on_trainer_pass(self, planner: Any, window: Any, task: Any) -> None:
         self._has_trainer = True
@@ -42,8 +46,10 @@ class Verdict(Listener):
                 group.judge(_abi.REPORT_SAME, untested)
         if self._noise.is_looking and group.client.memory.workers > 1:
             self._name_exceptions(coming)
+        if coming.cut and not (coming.cut.is_whole or coming.is_split):
+            self._examine_norms(coming.cut, losses)
         if run.is_divided():
-            self._note_cut(coming, losses)
+            self._note_cut(coming)
         elif run.is_whole() and not self._has_cut:
             group.judge(_abi.REPORT_SAME)
         if run.collectives.has_own_batch and (
@@ -57,7 +63,7 @@ class Verdict(Listener):
     def _name_exceptions(self, coming: Pass) -> None:
         """What is as with another seed draws no warning."""
         run = self._run
-        if not (coming.cut and run.is_divided()):
+        if not coming.cut or coming.cut.is_whole:
             window = run.windowing and run.windowing.current
             name_norms(self._group, self._model,
                        bool(window and window.composes_statistics))
@@ -65,7 +71,7 @@ class Verdict(Listener):
         for source in self._noise.sources:
             self._group.judge(_abi.REPORT_SAME, source)
 
-    def _note_cut(self, coming: Pass, losses: Any) -> None:
+    def _note_cut(self, coming: Pass) -> None:
         self._has_cut = True
         if not coming.cut:  # _loop/rows.py judges a pass on unknown samples
             return
@@ -75,9 +81,6 @@ class Verdict(Listener):
             # `ebsp check` needs a pass after each mini-batch of a loader.
             can_check = not (self._run.loop and coming.n_new > 1)
             self._group.judge(_abi.REPORT_UNCHECKED, _UNTESTED, can_check)
-        if self._n_norm_passes < _NORM_PASSES:
-            self._n_norm_passes += 1
-            self._examine_norms(losses)
 
     def _note_sharing(self) -> None:
         """The workers divide the samples of a step. So each has what the
@@ -89,13 +92,28 @@ class Verdict(Listener):
             self._group.judge(_abi.REPORT_WATCHED, can_check=False)
         self._has_shared = True
 
-    def _examine_norms(self, losses: Any) -> None:
-        run = self._run
-        if not has_bypassed(run, losses):
+    def _examine_norms(self, cut: Cut, losses: Any) -> None:
+        """A worker that is still alone finds a hidden layer, too, because it
+        may get company when it is too late to start again."""
+        run, group, is_divided = self._run, self._group, self._run.is_divided()
+        self._n_norm_passes[is_divided] += 1
+        if self._n_norm_passes[is_divided] > _NORM_PASSES or not has_bypassed(
+                run, losses):
             return
         if run.batch_norm.cost.is_local or run.stepping.are_local:
-            self._group.judge(_abi.REPORT_DIFFERENT, _BY_SHARE)
+            if is_divided:
+                group.judge(_abi.REPORT_DIFFERENT, _BY_SHARE)
+        elif group.cutter.can_hold(cut.size):
+            if max(group.size, _process.workers()) > 1:
+                group.warn(
+                    "one worker computes each mini-batch, because its code "
+                    "hides a BatchNorm: `--batch-norm sync` is exact under "
+                    "torch.compile, and `--batch-norm local` changes the "
+                    "model, as DDP does")
+            run.sizes.forbid_shares(is_divided)
+            if is_divided:
+                group.judge(_abi.REPORT_DIFFERENT, _BY_SHARE)
+        elif run.batch_norm.cost.is_open or group.size < _process.workers():
+            group.differ(_BY_SHARE, _NO_ROOM)
         else:
-            self._group.differ(_BY_SHARE, "compiled code needs `--batch-norm "
-                               "sync`, which slows it; see "
-                               "ebsp-troubleshooting(7)")
+            group.fail(f"BatchNorm cannot be exact, because {_NO_ROOM}")

@@ -54,7 +54,10 @@ class BatchNorm(Listener):
         cut = self._collectives.find_in_hand()
         if cut and self._gradients.get_pass_factor() is not None:
             cut = self._passes.current.cut
-        if not (cut and self.calls.can_call()) or cut.is_undivided:
+        if not (cut and self.calls.can_call()):
+            return None
+        self.calls.note_seen(call)
+        if cut.is_undivided:
             return None
         if self._collectives.needs_several_passes:
             self._group.differ(_BY_SHARE, "the workers have no room for a "

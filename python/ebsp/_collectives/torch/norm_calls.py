@@ -57,7 +57,7 @@ class NormCalls:
         self._numbers: dict[int, int] = {}  # of these, by ids of their tensors
         self.n_met = 0  # forward calls that all members have made
         self._handles: dict[int, Tensor] = {}  # by the number of the layer
-        self._seen: set[Module | None] = set()  # None: a layer without tensors
+        self._seen: set[int] = set()  # ids of tensors; 0: a layer without any
         self._is_inexact = False  # since the last `report`
 
     def can_call(self) -> bool:
@@ -67,7 +67,11 @@ class NormCalls:
                 or self._get_factor() is not None)
 
     def has_seen(self, layer: Module) -> bool:
-        return (layer if _list_ids(layer) else None) in self._seen
+        return not self._seen.isdisjoint(_list_ids(layer) or [0])
+
+    def note_seen(self, call: Call) -> None:
+        """Its layer is not hidden, as one in compiled code is."""
+        self._seen.update(_list_ids(call) or [0])
 
     def normalize(self, call: Call, key: int, samples: int,
                   confirm: Callable[[], bool] = lambda: True) -> Tensor | None:
@@ -137,10 +141,8 @@ class NormCalls:
                            if pytorch.is_batch_norm(x)]
             self._numbers = {x: i for i, layer in enumerate(self.layers)
                              for x in _list_ids(layer)}
-        number = max((self._numbers.get(x, -1) for x in _list_ids(call)),
-                     default=-1)
-        self._seen.add(self.layers[number] if number >= 0 else None)
-        return number
+        return max((self._numbers.get(x, -1) for x in _list_ids(call)),
+                   default=-1)
 
     def _check_input(self, x: Tensor, number: int, samples: int,
                      notes: list[_Note]) -> None:

@@ -1,12 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Decides once whether BatchNorm is worth its round trips.
+"""What the round trips of BatchNorm cost.
 
 The members compare them with a backward pass and all that leads to it, at each
-of the first mini-batches that are cut. The first passes are slow, so the
-answer can only turn from yes to no.
+of the first mini-batches that are cut. Under the policy `auto` they then give
+up exact statistics that cost too much. The first passes are slow, so that
+answer can only turn from no to yes. Under any other policy the statistics stay
+exact, and the user hears of their cost if the policy lets the others rest.
 """
 from __future__ import annotations
 
+import math
 import os
 from time import monotonic_ns
 from typing import Any
@@ -30,38 +33,61 @@ class NormCost(Listener):
         option = _process.get_batch_norm()
         self.is_chosen = option != "auto"  # by the user
         self.is_local = option == "local"
+        # The user has left it to the run whether the model changes.
+        self.is_open = not self.is_chosen and _process.get_policy() == "auto"
         self._n_looks = _LOOKS * self.is_chosen
-        self._allowed_ns, self._passed_ns = _MOST_NS, 0
+        self._passed_ns = 0
+        self._whole_ns = math.inf  # of a mini-batch in this worker alone
+        self._trips_ns = 0.0  # of a mini-batch, as they were last measured
 
     def may_be_local(self) -> bool:
-        return self.is_local or self._n_looks < _LOOKS
+        return self.is_local or self.is_open and self._n_looks < _LOOKS
 
     def on_backward(self, coming: Pass, losses: Any) -> None:
         before, self._passed_ns = self._passed_ns, self._group.read_clock()
-        if before and coming.cut and coming.cut.count and (
-                self._n_looks < _LOOKS):
-            whole_ns = (self._passed_ns - before) / coming.cut.fraction
-            self._allowed_ns = min(self._allowed_ns, _MOST_PART * whole_ns)
+        if before and coming.cut and coming.cut.count:
+            self._whole_ns = min(self._whole_ns, (self._passed_ns - before)
+                                 / coming.cut.fraction)
+
+    def on_step(self) -> None:
+        shares = [share for _, share, _ in self._group.cutter.latest]
+        if (self._group.leads and not self.is_local
+                and len(shares) > 1 == sum(map(bool, shares))
+                and self._trips_ns > _MOST_PART * self._whole_ns):
+            self._group.warn(
+                "one worker computes all mini-batches, because exact BatchNorm "
+                "leaves no gain: `--batch-norm local` saves the "
+                f"{self._trips_ns / 1e6:.0f} ms that its round trips add to "
+                "each, but changes the model, as DDP does")
+            self._trips_ns = 0
 
     def on_save(self, state: dict[str, Any]) -> None:
         state["batch norm"] = [self.is_local, self._n_looks]
 
     def on_load(self, state: dict[str, Any], has_members: bool) -> None:
+        """A checkpoint may come from a run that was allowed more."""
         if not self.is_chosen:
-            self.is_local, self._n_looks = state.get("batch norm", (False, 0))
+            is_local, self._n_looks = state.get("batch norm", (False, 0))
+            self.is_local = is_local and self.is_open
+            if not (has_members or self.is_open):
+                self._n_looks = 0
 
     def look(self, n_layers: int) -> None:
         """All members are at the first layer of a mini-batch. Within the
-        coordinator's machine a trip counts as free, however busy that is."""
+        coordinator's machine a trip never makes the statistics local, however
+        busy that is."""
         if self.is_local or self._n_looks >= _LOOKS:
             return
         self._n_looks += 1
-        is_near = os.environ.get("EBSP_NEAR") == "1"
-        trips: list[float] = []
+        is_far = os.environ.get("EBSP_NEAR") != "1"
+        allowed_ns = min(_MOST_NS, _MOST_PART * self._whole_ns)
+        trips: list[int] = []
         for _ in range(_PINGS):
             began_ns = monotonic_ns()
-            own = 2 * n_layers * (self._device_ns + min(trips, default=0))
+            own = 2 * n_layers * (self._device_ns
+                                  + is_far * min(trips, default=0))
             costs, limits = zip(*self._group.gather(
-                "the cost of BatchNorm", [own, self._allowed_ns]).values())
-            trips.append(0 if is_near else monotonic_ns() - began_ns)
-        self.is_local = max(costs) > max(min(limits), _FREE_NS)
+                "the cost of BatchNorm", [own, allowed_ns]).values())
+            trips.append(monotonic_ns() - began_ns)
+        self._trips_ns = 2 * n_layers * min(trips)
+        self.is_local = self.is_open and max(costs) > max(min(limits), _FREE_NS)
