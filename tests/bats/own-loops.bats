@@ -149,6 +149,26 @@ verdict="no difference found"
     verdict="as the script alone" shares 2 carried positioned
 }
 
+@test "a loop whose training changes a buffer splits calls before a step is shared" {
+    alone codebook counter queue spectral
+    expect 0 run -r run -n 2 -p "$restless" --on-worker-loss abort "${command[@]}"
+    equals_alone
+    grep -x "result: as the script alone" <<<"$output"
+    [[ $stderr != *buffer* ]]
+    [ "$(samples_of 1)" -gt 0 ]
+}
+
+# bats test_tags=extra
+@test "a constant buffer lets the workers skip, and one that begins to change ends that" {
+    resumes constant
+    run ! grep "split calls had" log
+    rm -r run alone out
+    alone warmed_up
+    EPOCHS=6 expect 0 run -r run -n 2 -p "$restless" "${command[@]}"
+    stdout_has 'has begun to change in a step with skipped passes'
+    stdout_has "split calls had"
+}
+
 # bats test_tags=extra
 @test "a later comparison finds a history, and the verdict says so" {
     alone remembering

@@ -420,6 +420,52 @@ def remembering():
     return train(load(), loss=loss)
 
 
+# ---- loops whose training changes a buffer ----
+
+def change(update, start):
+    """A layer adds its buffer to its input, after `update` has changed it."""
+    class Layer(nn.Module):
+        def __init__(self, _):
+            super().__init__()
+            self.register_buffer("kept", start)
+
+        def forward(self, x):
+            update(self, x.detach())
+            return x + self.kept.float().mean(0).sin()
+
+    return train(load(), norm=Layer)
+
+
+def codebook():
+    return change(lambda m, x: m.kept.data.lerp_(x.mean(0), 0.1),
+                  torch.zeros(3, 8))
+
+
+def counter():
+    return change(lambda m, x: m.kept.add_(1), torch.tensor([0]))
+
+
+def queue():
+    return change(lambda m, x: setattr(m, "kept", torch.cat([m.kept, x])[-20:]),
+                  torch.zeros(1, 8))
+
+
+def spectral():
+    return train(load(), norm=lambda n: nn.utils.parametrizations.spectral_norm(
+        nn.Linear(n, n)))
+
+
+def constant():
+    return change(lambda m, x: None, torch.ones(1, 8))
+
+
+def warmed_up():
+    """Its counter begins with the twentieth call in a process."""
+    calls = itertools.count()
+    return change(lambda m, x: next(calls) < 20 or m.kept.add_(1),
+                  torch.tensor([0]))
+
+
 # ---- a loop that cannot join ----
 
 def own_gradients():

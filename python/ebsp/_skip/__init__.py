@@ -11,6 +11,7 @@ _follow/ describes. Otherwise _split/ divides the calls of a pass.
     outputs.py     gives the lead the true values of the passes that it skips
     agreement.py   notices a script that a skipped pass misleads
     losses.py      compares the losses for that
+    buffers.py     finds the buffers that training changes
     roll_call.py   lets the members go on without one that is late
     replay.py      brings a new, late or resumed worker to the step of the run
     reloading.py   gives the processes of a resumed loader their random numbers

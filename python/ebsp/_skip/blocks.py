@@ -18,6 +18,7 @@ from .._group.cuts import Cut
 from .._group.group import Group, Result
 from .._group.passes import Pass, Passes
 from .._sync.all_reduce import AllReduce
+from .buffers import Buffers
 from .outputs import Outputs
 
 # The number of a mini-batch, and the backward passes that it has had.
@@ -78,13 +79,13 @@ class Blocks:
     def __init__(self, group: Group, passes: Passes, all_reduce: AllReduce,
                  combine: Callable[[], None], first: int, ranks: list[int],
                  size: int, is_on_trial: bool, is_local: bool,
-                 outputs: Outputs) -> None:
+                 outputs: Outputs, buffers: Buffers) -> None:
         """`combine` all-reduces the gradients. In local steps it only scales
         them. A mini-batch usually has `size` samples."""
         self._group, self._passes, self._combine = group, passes, combine
         self._all_reduce, self._is_local = all_reduce, is_local
         self._is_on_trial, self._outputs = is_on_trial, outputs
-        self._ledger = Ledger(first, ranks)
+        self._buffers, self._ledger = buffers, Ledger(first, ranks)
         self.first, self.end = first, first + len(ranks)
         self._position: Position = first - 1, math.inf
         self._cuts = [group.cutter.give(_make_cut(first, size), rank)
@@ -209,7 +210,8 @@ class Blocks:
         return {"position": self._position, "weight": self._get_weight(),
                 "losses": [(batch, [x.tolist() for x in tensors])
                            for batch, tensors in losses],
-                **self._outputs.write(self._own_losses)}
+                **self._outputs.write(self._own_losses),
+                **self._buffers.write()}
 
     def read_metrics(self, result: Result, told: dict[int, Any]) -> float:
         """The run divides by the weights, and the factor makes a sum of that.
@@ -223,5 +225,6 @@ class Blocks:
         for x in told.values():
             self.losses.update(x["losses"])
         self._outputs.read(told)
+        self._buffers.read(told, bool(self._all_computers - {self._group.lead}))
         return (math.fsum(x["weight"] for x in told.values()) / self._multiple
                 or 1.0)

@@ -7,7 +7,8 @@ next one begins.
 
 In a loop that accumulates gradients, all passes of a mini-batch belong to one
 worker. In any other the members split the calls of each mini-batch. They also
-do so if the loop uses its gradients so often that they would take turns.
+do so if the loop uses its gradients so often that they would take turns, or if
+it changes a buffer.
 """
 from __future__ import annotations
 
@@ -32,6 +33,7 @@ from .._state.torch.replica import Replica
 from .._sync.torch import nodes
 from .agreement import OWN_COUNTS, Agreement
 from .blocks import Blocks, divide
+from .buffers import Buffers
 from .outputs import Outputs
 from .replay import Replay
 from .roll_call import RollCall
@@ -75,6 +77,7 @@ class Loop(loop.Loop):
         self.replay = Replay(run, replica)
         self.outputs = Outputs(run, replica, self.calls.uses,
                                self.split.channel)
+        self.buffers = Buffers(run)
         self._blocks: Blocks | None = None
         self._gradient_watch = contextlib.ExitStack()
         self._is_watching = False
@@ -112,6 +115,8 @@ class Loop(loop.Loop):
             self.close_window()
             if membership.is_live and not self._run.local.is_on:
                 self.agreement.end_window(batches)
+                self._always_splits |= self.buffers.end_window()
+            self.buffers.pause()
         self._always_splits |= self.agreement.has_failed or self._takes_turns()
         if (membership.is_live and not self._blocks and may_give_state
                 and passes.is_between_steps()):
@@ -183,12 +188,20 @@ class Loop(loop.Loop):
         is_own = bool(blocks and blocks.enter(self.batch, size))
         if blocks:
             self._statistics.begin_batch(self.batch, is_own)
+            self._watch_buffers()
         learns = self.agreement.needs_forward(self.batch)
         self._begin_turn(
             self.batch, Role.COMPUTES if is_own
             else Role.LEARNS if learns else Role.SKIPS,
             blocks.losses.get(self.batch) if blocks else [], learns,
             may_keep and (learns or self._group.size > 1))
+
+    def _watch_buffers(self) -> None:
+        if not (self._run.local.is_on
+                or _process.get_mini_batches() == "whole"):
+            self.buffers.watch(
+                self.batch < self.agreement.trial.stop
+                or self.replay.steps < len(self._replica.optimizers))
 
     def _begin_turn(self, number: int, role: Role, losses: list[Any] | None,
                     learns: bool, may_keep: bool) -> None:
@@ -323,7 +336,7 @@ class Loop(loop.Loop):
         return Blocks(group, self._passes, self._run.all_reduce, self._combine,
                       self.batch, ranks, self.size,
                       is_on_trial or self.replay.steps == 0,
-                      self._run.local.is_on, self.outputs)
+                      self._run.local.is_on, self.outputs, self.buffers)
 
     def expects_own(self, batch: int) -> bool:
         """Whether this worker will probably need a later mini-batch. That is
@@ -414,6 +427,7 @@ class Loop(loop.Loop):
     def go_away(self) -> None:
         """The script leaves its steps, to evaluate or to end an epoch."""
         self.complete()
+        self.buffers.pause()
         self._passes.stopwatch.go_away()
         if not self._run.local.is_on:
             self.roll_call.end_work(is_away=True)

@@ -76,6 +76,7 @@ class Joined(Listener):
 
     def on_load(self, state: dict[str, Any], has_members: bool) -> None:
         self._run.skipping.replay.load(state)
+        self._run.skipping.buffers.forget()
 
 
 class SkippingRun(TorchRun):

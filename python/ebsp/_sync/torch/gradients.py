@@ -394,7 +394,8 @@ class Gradients:
         return targets
 
     def _doubt_mean(self, buffer: Buffer) -> None:
-        if not self._counted.is_split:
+        """A member without a pass only takes what the others have made."""
+        if self._counted.scale and not self._counted.is_split:
             advice = (_advice.SPLIT if _advice.is_unchanged_loop() else
                       "compute it from `ebsp.gather(x)`, or under Lightning "
                       "from `self.all_gather(x)`")

@@ -1,0 +1,130 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Finds the buffers that training changes, such as a codebook or a queue.
+
+A pass may read what the one before it has written, so no worker may skip any.
+Only running statistics are exempt, because the run composes them. Each member
+watches its buffers during a window. The lead computes all of the first ones,
+so its values are right when the members take them and begin to split calls.
+"""
+from __future__ import annotations
+
+from typing import Any, Iterator
+
+from torch import Tensor
+from torch.nn import Module
+
+from .._lockstep.torch.run import TorchRun
+from .._patch import pytorch
+from .._state.torch.anatomy import is_dense
+from .._state.torch.table import fingerprint
+
+_STATISTICS = "running_mean", "running_var", "num_batches_tracked"
+
+
+def _list_slots(model: Module) -> Iterator[tuple[str, Any, str]]:
+    """Yields the name of each buffer, its holder, and its key there."""
+    for path, module in model.named_modules():
+        holder = pytorch.get_buffers(module)
+        exempt = _STATISTICS if pytorch.has_running_statistics(module) else ()
+        for key, _ in holder.items():
+            if key not in exempt:
+                name = pytorch.plain_name(f"{path}.{key}".lstrip("."))
+                yield name, holder, key
+
+
+def _describe(x: Tensor | None, with_writes: bool) -> Any:
+    """Only the numbers show a write through `data`. The count of writes also
+    shows one that has no effect yet."""
+    if x is None:
+        return None
+    return (x.shape, is_dense(x) and fingerprint(x), with_writes and (
+        id(x), x.is_inference() or pytorch.get_version(x)))
+
+
+def _take(holder: Any, key: str, value: Tensor | None) -> None:
+    """The script may keep a reference to the tensor."""
+    own = holder[key]
+    if own is None or value is None:
+        holder[key] = value
+    elif own.shape == value.shape:
+        own.data.copy_(value)
+    else:
+        holder[key] = value.to(own.device)
+
+
+class Buffers:
+    def __init__(self, run: TorchRun) -> None:
+        self._run, self._group = run, run.group
+        self._before: dict[str, Any] = {}  # is empty unless it watches
+        self._is_early = False
+        self._found: set[str] = set()  # by this member
+        self._heard: set[str] = set()  # in an all-reduce, so by all members
+
+    def watch(self, is_early: bool) -> None:
+        """A mini-batch of a window begins. In the first ones any write counts,
+        because splitting is then exact in any case."""
+        if not self._before:
+            self._is_early = is_early
+            self._before = self._describe_all()
+
+    def pause(self) -> None:
+        """What follows is no training."""
+        self._look()
+        self._before = {}
+
+    def forget(self) -> None:
+        """This worker has loaded a state."""
+        self._before, self._found, self._heard = {}, set(), set()
+
+    def _describe_all(self) -> dict[str, Any]:
+        return {name: _describe(holder[key], self._is_early)
+                for name, holder, key in _list_slots(self._run.tensors.whole)}
+
+    def _look(self) -> None:
+        if before := self._before:
+            self._before = self._describe_all()
+            self._found |= {name for name, x in self._before.items()
+                            if x != before.get(name)}
+
+    # ---- the members agree ----
+
+    def write(self) -> dict[str, Any]:
+        """Entries for this member's note in an all-reduce."""
+        self._look()
+        return {"buffers": sorted(self._found)} if self._found else {}
+
+    def read(self, told: dict[int, Any], is_shared: bool) -> None:
+        """The window `is_shared` if not only the lead has computed in it."""
+        self._heard.update(*(x.get("buffers", ()) for x in told.values()))
+        if self._heard and is_shared:
+            self._group.doubt(
+                f'the buffer "{min(self._heard)}" has begun to change in a '
+                "step with skipped passes", "the run goes on with split calls; "
+                "start anew with --mini-batches split", can_check=False)
+
+    def end_window(self) -> bool:
+        """Returns whether training changes a buffer. All members then have the
+        lead's values. The lines behind a step come after its all-reduce, so
+        the first windows end with a call of their own."""
+        is_due = self._is_early and any(_list_slots(self._run.tensors.whole))
+        self.pause()
+        if is_due or self._heard or self._group.size == 1:
+            self._heard.update(*self._group.try_gather(
+                "the buffers that change", sorted(self._found)).values())
+        if not self._heard:
+            return False
+        self._take_from_lead()
+        self.forget()
+        return True
+
+    def _take_from_lead(self) -> None:
+        group = self._group
+        slots = {name: (holder, key) for name, holder, key
+                 in _list_slots(self._run.tensors.whole) if name in self._heard}
+        own = {name: holder[key] for name, (holder, key) in slots.items()}
+        told = self._run.collectives.exchange("the lead's buffers",
+                                              own if group.leads else None)
+        if not group.leads:
+            of_lead = told.get(group.lead) or {}
+            for name in slots.keys() & of_lead.keys():
+                _take(*slots[name], of_lead[name])
