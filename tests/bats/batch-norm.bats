@@ -91,7 +91,7 @@ says() {
 # bats test_tags=slow
 @test "compiled code keeps its graph, unless the option asks for exactness" {
     need_newest_python
-    trains 'compiled compiled' --max-batch 0:8 --on-worker-loss abort
+    trains 'compiled compiled' --max-batch '0:8;1:8' --on-worker-loss abort
     says 'same: True'
     stderr_has 'one worker computes each mini-batch, because its code hides'
     [[ $output != *'result: different'* ]]
@@ -100,10 +100,10 @@ says() {
 }
 
 # bats test_tags=slow
-@test "a layer with statistics of its own is left to one worker, and refused if none has room" {
-    trains by_hand --max-batch 0:8
+@test "a layer with statistics of its own is left to one worker, and refused if one has no room" {
+    trains by_hand --max-batch '0:8;1:8'
     says 'same: True'
-    expect 1 run -n 2 --max-batch '0:5;1:5' -- "$python" "$programs/batch_norm.py" by_hand
+    expect 1 run -n 2 --max-batch 1:5 -- "$python" "$programs/batch_norm.py" by_hand
     stderr_has 'BatchNorm cannot be exact, because the code hides one'
     trains by_hand --batch-norm local
     stdout_has "$by_share"

@@ -160,11 +160,12 @@ verdict="no difference found"
 
 # bats test_tags=extra
 @test "a constant buffer lets the workers skip, and one that begins to change ends that" {
-    resumes constant
-    run ! grep "split calls had" log
+    shares 2 constant
+    [[ $output != *"split calls had"* ]]
     rm -r run alone out
+    export EPOCHS=6
     alone warmed_up
-    EPOCHS=6 expect 0 run -r run -n 2 -p "$restless" "${command[@]}"
+    expect 0 run -r run -n 2 -p "$restless" "${command[@]}"
     stdout_has 'has begun to change in a step with skipped passes'
     stdout_has "split calls had"
 }

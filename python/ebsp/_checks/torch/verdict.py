@@ -23,7 +23,7 @@ from .norms import has_bypassed, name_norms
 _NORM_PASSES = 8  # are examined, because one may leave out some layers
 _UNTESTED = "a run cannot test the cut mini-batches of this loop"
 _BY_SHARE = "BatchNorm normalizes each share by itself"
-_NO_ROOM = ("the code hides one, and no worker has room for a mini-batch; "
+_NO_ROOM = ("the code hides one, and a worker has no room for a mini-batch; "
             "choose `--batch-norm sync` under torch.compile, or else `local`")
 
 
@@ -94,7 +94,8 @@ class Verdict(Listener):
 
     def _examine_norms(self, cut: Cut, losses: Any) -> None:
         """A worker that is still alone finds a hidden layer, too, because it
-        may get company when it is too late to start again."""
+        may get company when it is too late to start again. After a new start
+        any member may have to make the first step alone."""
         run, group, is_divided = self._run, self._group, self._run.is_divided()
         self._n_norm_passes[is_divided] += 1
         if self._n_norm_passes[is_divided] > _NORM_PASSES or not has_bypassed(
@@ -103,7 +104,8 @@ class Verdict(Listener):
         if run.batch_norm.cost.is_local or run.stepping.are_local:
             if is_divided:
                 group.judge(_abi.REPORT_DIFFERENT, _BY_SHARE)
-        elif group.cutter.can_hold(cut.size):
+        elif (not any(0 < most < cut.size for *_, most in group.cutter.latest)
+              or not is_divided):
             if max(group.size, _process.workers()) > 1:
                 group.warn(
                     "one worker computes each mini-batch, because its code "
