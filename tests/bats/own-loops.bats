@@ -163,9 +163,8 @@ verdict="no difference found"
     shares 2 constant
     [[ $output != *"split calls had"* ]]
     rm -r run alone out
-    export EPOCHS=6
-    alone warmed_up
-    expect 0 run -r run -n 2 -p "$restless" "${command[@]}"
+    EPOCHS=6 alone warmed_up
+    EPOCHS=6 expect 0 run -r run -n 2 -p "$restless" "${command[@]}"
     stdout_has 'has begun to change in a step with skipped passes'
     stdout_has "split calls had"
 }

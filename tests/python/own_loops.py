@@ -446,13 +446,15 @@ def counter():
 
 
 def queue():
-    return change(lambda m, x: setattr(m, "kept", torch.cat([m.kept, x])[-20:]),
-                  torch.zeros(1, 8))
+    def append(layer, x):
+        layer.kept = torch.cat([layer.kept, x])[-20:]
+
+    return change(append, torch.zeros(1, 8))
 
 
 def spectral():
-    return train(load(), norm=lambda n: nn.utils.parametrizations.spectral_norm(
-        nn.Linear(n, n)))
+    normalize = nn.utils.parametrizations.spectral_norm
+    return train(load(), norm=lambda n: normalize(nn.Linear(n, n)))
 
 
 def constant():

@@ -225,6 +225,7 @@ class Blocks:
         for x in told.values():
             self.losses.update(x["losses"])
         self._outputs.read(told)
-        self._buffers.read(told, bool(self._all_computers - {self._group.lead}))
+        self._buffers.read(told,
+                           bool(self._all_computers - {self._group.lead}))
         return (math.fsum(x["weight"] for x in told.values()) / self._multiple
                 or 1.0)

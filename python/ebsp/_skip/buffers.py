@@ -99,8 +99,9 @@ class Buffers:
         if self._heard and is_shared:
             self._group.doubt(
                 f'the buffer "{min(self._heard)}" has begun to change in a '
-                "step with skipped passes", "the run goes on with split calls; "
-                "start anew with --mini-batches split", can_check=False)
+                "step with skipped passes", "the run goes on with split "
+                "calls; start anew with --mini-batches split",
+                can_check=False)
 
     def end_window(self) -> bool:
         """Returns whether training changes a buffer. All members then have the
@@ -120,7 +121,8 @@ class Buffers:
     def _take_from_lead(self) -> None:
         group = self._group
         slots = {name: (holder, key) for name, holder, key
-                 in _list_slots(self._run.tensors.whole) if name in self._heard}
+                 in _list_slots(self._run.tensors.whole)
+                 if name in self._heard}
         own = {name: holder[key] for name, (holder, key) in slots.items()}
         told = self._run.collectives.exchange("the lead's buffers",
                                               own if group.leads else None)

@@ -23,8 +23,8 @@ from .norms import has_bypassed, name_norms
 _NORM_PASSES = 8  # are examined, because one may leave out some layers
 _UNTESTED = "a run cannot test the cut mini-batches of this loop"
 _BY_SHARE = "BatchNorm normalizes each share by itself"
-_NO_ROOM = ("the code hides one, and a worker has no room for a mini-batch; "
-            "choose `--batch-norm sync` under torch.compile, or else `local`")
+_NO_ROOM = ("the code hides one, and a worker has no room for a mini-batch: "
+            "use `--batch-norm sync` or `local`")
 
 
 class Verdict(Listener):

@@ -55,8 +55,8 @@ class NormCost(Listener):
                 and len(shares) > 1 == sum(map(bool, shares))
                 and self._trips_ns > _MOST_PART * self._whole_ns):
             self._group.warn(
-                "one worker computes all mini-batches, because exact BatchNorm "
-                "leaves no gain: `--batch-norm local` saves the "
+                "one worker computes all mini-batches, because exact "
+                "BatchNorm leaves no gain: `--batch-norm local` saves the "
                 f"{self._trips_ns / 1e6:.0f} ms that its round trips add to "
                 "each, but changes the model, as DDP does")
             self._trips_ns = 0
@@ -90,4 +90,5 @@ class NormCost(Listener):
                 "the cost of BatchNorm", [own, allowed_ns]).values())
             trips.append(monotonic_ns() - began_ns)
         self._trips_ns = 2 * n_layers * min(trips)
-        self.is_local = self.is_open and max(costs) > max(min(limits), _FREE_NS)
+        self.is_local = self.is_open and (
+            max(costs) > max(min(limits), _FREE_NS))
