@@ -309,6 +309,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_skip/agreement.py \
 	python/ebsp/_skip/averages.py \
 	python/ebsp/_skip/blocks.py \
+	python/ebsp/_skip/buffers.py \
 	python/ebsp/_skip/loop.py \
 	python/ebsp/_skip/losses.py \
 	python/ebsp/_skip/outputs.py \
