@@ -28,7 +28,7 @@ extern "C" {
 #endif
 
 #define EBSP_CLIENT_ABI_MAJOR 1
-#define EBSP_CLIENT_ABI_MINOR 17
+#define EBSP_CLIENT_ABI_MINOR 18
 
 /* Results.  After a negative one ebsp_client_error has the reason. */
 enum {
@@ -756,6 +756,10 @@ enum {
      * `samples` bytes.  A later report corrects an earlier one. */
     EBSP_REPORT_STATE_SIZE = 17
 };
+
+/* Since 1.18, a flag in `samples` of WARNING.  The text says why the workers
+ * share little, and what helps.  The last lines of the run repeat it. */
+#define EBSP_WARNING_OBSTACLE 1u
 
 /* Since 1.10, a flag in `samples` of UNCHECKED and WATCHED.  "ebsp check"
  * cannot settle this finding, so the run does not offer that command. */

@@ -17,6 +17,7 @@ libebsp_a_SOURCES += \
 	src/cmd/run.c \
 	src/cmd/session.c src/cmd/session.h \
 	src/cmd/session_advice.c src/cmd/session_advice.h \
+	src/cmd/session_benefit.c src/cmd/session_benefit.h \
 	src/cmd/session_result.c src/cmd/session_result.h \
 	src/cmd/trace.c \
 	src/cmd/worker.c \

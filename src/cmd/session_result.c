@@ -7,9 +7,9 @@
 #include "base/rate.h"
 #include "base/str.h"
 #include "cmd/session_advice.h"
+#include "cmd/session_benefit.h"
 #include "core/job/evaluate.h"
 #include "core/job/outcome/baseline.h"
-#include "core/rundir/gain.h"
 #include "core/rundir/rundir.h"
 #include "core/rundir/verdict.h"
 #include "live/coordinator/coordinator.h"
@@ -45,17 +45,6 @@ print_bsp_cost(const struct train *t, const char *run,
     printf("bsp would have taken %.1f times as long and waited %.1f%% of the "
            "time (simulated on the recorded times)\n",
            bsp->seconds / mine->seconds, 100 * bsp->waiting_share);
-}
-
-static struct gain_text
-describe_gain(const struct json_doc *summary)
-{
-    struct jcur root = jcur_root(summary), at = jcur_key(&root, "gain");
-    struct gain g;
-
-    if (!at.v || gain_read(&g, &at, NULL) != 0)
-        return (struct gain_text){.n = 0};
-    return gain_describe(&g);
 }
 
 static bool
@@ -243,79 +232,6 @@ has_checkpoint(const char *run)
     return r != 0 || n > 0;
 }
 
-/* The work of the workers, which covers only the last session. */
-struct work {
-    double samples, most_iterations;
-};
-
-static void
-print_idle(const json_t *summary, const json_t *w, const struct work *all)
-{
-    double samples = json_get_number(w, "samples");
-    bool is_resumed = json_is_true(json_object_get(summary, "resumed"));
-    const char *why = json_get_text(w, "left_out");
-    char host[STR_SHOWN], shown[STR_SHOWN], what[64] = "no sample";
-
-    if (samples > 0 &&
-        (!*why || json_get_number(w, "iterations") >= all->most_iterations / 2))
-        return;
-    if (is_resumed && !*why)
-        return;
-    if (samples > 0)
-        str_printf(what, sizeof what, "only %.2g%% of the samples",
-                   100 * samples / all->samples);
-    if (!*why && json_get_number(w, "present_seconds") == 0 &&
-        json_get_number(summary, "workers_lost") == 0)
-        why = "the training was over before it could take part";
-    printf("worker %.0f (%s) has computed %s%s%s%s\n",
-           json_get_number(w, "rank"), str_show(host, json_get_text(w, "host")),
-           what, is_resumed ? " since the resume" : "",
-           *why ? ", because " : "", str_show(shown, why));
-}
-
-static void
-print_all_idle(const json_t *summary)
-{
-    const json_t *workers = json_object_get(summary, "per_worker"), *w;
-    struct work all = {0};
-    size_t i;
-
-    json_array_foreach(workers, i, w)
-    {
-        all.samples += json_get_number(w, "samples");
-        all.most_iterations =
-            fmax(all.most_iterations, json_get_number(w, "iterations"));
-    }
-    for (i = 0; all.samples > 0 && i < json_array_size(workers); i++)
-        print_idle(summary, json_array_get(workers, i), &all);
-}
-
-/* A run may end before its policy has let a worker rest. */
-static void
-print_short_steps(const json_t *summary)
-{
-    const double losing = 0.95, short_s = 0.1;
-    const json_t *workers = json_object_get(summary, "per_worker"), *w;
-    double times = json_get_number(json_object_get(summary, "gain"), "times");
-    double step_s = 0;
-    size_t i, n_working = 0;
-
-    json_array_foreach(workers, i, w)
-    {
-        if (*json_get_text(w, "left_out"))
-            return;
-        if (!(json_get_number(w, "samples") > 0))
-            continue;
-        n_working++;
-        step_s += json_get_number(json_object_get(w, "seconds"), "compute") /
-                  json_get_number(w, "iterations");
-    }
-    if (n_working > 1 && times > 0 && times < losing && step_s < short_s)
-        printf("steps of %.3g ms are too short to share: one worker is "
-               "faster\n",
-               1000 * step_s);
-}
-
 static void
 print(const struct train *t, const char *run, const struct json_doc *doc,
       const struct train_session *s)
@@ -326,10 +242,14 @@ print(const struct train *t, const char *run, const struct json_doc *doc,
     double samples = json_get_number(summary, "samples");
     double lost = json_get_number(summary, "workers_lost");
     double split = json_get_number(summary, "split_part");
-    struct gain_text gain = describe_gain(doc);
+    struct benefit benefit = {0};
     struct buf command = BUF_INIT(1 << 16);
     char wall[32], rate[32], shown[STR_SHOWN];
 
+    if (job_is_program(&t->job)) {
+        benefit = benefit_find(doc);
+        benefit_print(stdout, &benefit, "the run");
+    }
     if (!strncmp(why, by_ctl, sizeof by_ctl - 1))
         why += sizeof by_ctl - 1;
     if (*why)
@@ -340,7 +260,7 @@ print(const struct train *t, const char *run, const struct json_doc *doc,
         rate_text(rate, json_get_number(summary, "samples_per_second")),
         json_get_number(summary, "updates"), json_get_text(summary, "policy"));
     /* The gain has its own figure, which leaves out workers that rest. */
-    if (gain.n == 0)
+    if (benefit.gain.n == 0)
         printf("waiting %.1f%%%s, ",
                100 * json_get_number(summary, "waiting_share"),
                json_is_true(json_object_get(summary, "resumed"))
@@ -355,17 +275,18 @@ print(const struct train *t, const char *run, const struct json_doc *doc,
     else if (lost > 1) /* it may have been the same rank each time */
         printf("%.0f times a worker was lost or could not start, see %s/log\n",
                lost, str_show(shown, run));
-    if (job_is_program(&t->job))
-        print_all_idle(summary);
-    for (unsigned i = 0; i < gain.n; i++)
-        printf("%s\n", gain.line[i]);
-    print_short_steps(summary);
+    if (benefit.gain.n > 0)
+        printf("%s\n", benefit.gain.line[1]);
     if (isfinite(split))
         printf("split calls had about %.0f%% of the time that the program's "
                "modules computed\n",
                100 * split);
-    print_bsp_cost(t, run, s);
-    session_print_advice(t, run, s, json_get_number(summary, "waiting_share"));
+    if (!benefit
+             .is_single) { /* these would simulate workers that have rested */
+        print_bsp_cost(t, run, s);
+        session_print_advice(t, run, s,
+                             json_get_number(summary, "waiting_share"));
+    }
     print_verdict(t, summary);
     if (t->data)
         print_scores(t, summary, s);

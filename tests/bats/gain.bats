@@ -17,7 +17,7 @@ train() {
     script_times 2+0 6+0
     train 1 6 -n 2
     [ "$(grep -c 'waiting [0-9]' <<<"$output")" -eq 1 ]
-    said=$(grep -A 1 'times as fast as worker 0 alone (estimated)' <<<"$output")
+    said=$(grep -oP "^(the run has not helped: \K|of the workers' time).*" <<<"$output")
     [[ $said == *"passes that did not count"* ]]
     # A mini-batch of 1 cannot be cut, and each step takes the slow one's pass.
     json_true run/summary.json '.gain | .unused > 0 and
@@ -34,6 +34,32 @@ train() {
     train 1 6 -n 1
     [[ $output != *"as fast as"* ]]
     json_true run/summary.json 'has("gain") | not'
+}
+
+# first_line_is PATTERN: of the last lines; gain.py prints nothing.
+first_line_is() {
+    # shellcheck disable=SC2053 # it is a pattern
+    [[ ${lines[0]} == $1 ]]
+}
+
+@test "the last lines say first whether the run has helped, and if not, why" {
+    script_times 0+2 0+4
+    train 64 20 -n 2
+    first_line_is "the run has helped: 1.* times as fast as worker 0 alone (estimated)"
+    [[ $output != *"has computed"* ]]
+
+    train 1 6 -n 2
+    first_line_is "the run has not helped: *"
+    [[ ${lines[1]} == "worker 1 ("*") has computed no sample" ]]
+    [[ ${lines[2]} == "a step has one mini-batch of 1 sample"*": accumulate"* ]]
+    [ "$(jq -r .obstacle run/summary.json)" = "${lines[2]}" ]
+}
+
+# bats test_tags=extra
+@test "they name the cause of a small share" {
+    script_times 0+1 0+30
+    train 256 40 -n 2 -p balance:leave_out=0
+    [[ ${lines[1]} == "worker 1 ("*") has computed only "*"times as long as worker 0: give"* ]]
 }
 
 # bats test_tags=extra

@@ -59,7 +59,7 @@ last_pusher() { jq -s 'map(select(.event == "push"))[-1].rank' run/events.jsonl;
     json_true run/summary.json '.per_worker[1].left_out == "it has not made the run faster"'
     script_lockstep_times 1+0.01 1+0.01
     passes 2 "resting.py --steps 40" -p "${lead_rests/who=0/who=1}"
-    stdout_has "of the samples, because steps of 1.08 ms are too short to share"
+    stdout_has "of the samples, because steps of 1.08 ms are too short to share: give a step more"
     script_lockstep_times 1+0.01 5+0.01
     passes 2 "resting.py --steps 40" -p balance:freeze=1
     stdout_has "ms are too short to share: one worker is faster"

@@ -124,15 +124,15 @@ told() {
     expect 0 run -q -r lockstep -n 2 -p balance -- "$EBSP_BUILDDIR/tests/tools/shares"
     line_job line.json
     expect 0 train line.json -q -r worse -n 1 --set batch=320 --set optimizer.lr=1.2
-    # gain.bats has a run with split_part.
-    jq -s -r '[.[] | keys[]] + ["split_part"] | unique[]' \
+    # gain.bats has a run with split_part, and one with an obstacle.
+    jq -s -r '[.[] | keys[]] + ["split_part", "obstacle"] | unique[]' \
         {run,bad,short,held,own,lockstep,worse}/summary.json >written
     perl -ne '$on = /SUMMARY/ if /^=head1/;
         if ($on && /^=item (.*)/) { print "$_\n" for split /, /, $1 }' \
         "$man/ebsp-run.5.pod" | sort | diff written -
-    # lockstep-rest.bats has a run with left_out.
+    # lockstep-rest.bats has a run with left_out and remedy.
     told ebsp-run.5.pod SUMMARY | sed -n 's/^per_worker //p' | sort -u |
-        diff <(jq -r '.per_worker[0] | (keys + ["left_out"] + (.seconds | keys))[]' \
+        diff <(jq -r '.per_worker[0] | (keys + ["left_out", "remedy"] + (.seconds | keys))[]' \
             run/summary.json | sort) -
 }
 

@@ -129,6 +129,9 @@ loses() {
 # bats test_tags=extra
 @test "a run says why it gains nothing" {
     says all_coupled "one worker computes all mini-batches, because Wrapper stays whole"
+    stdout_has "the run has not helped"
+    stdout_has "because Wrapper stays whole"
+    [[ $output != *"too short to share"* ]]
     says single "one worker computes all mini-batches, because they have too few samples"
     says uncalled "one worker computes all mini-batches, because the program computes in"
     says large_output "than the split saves: run with --mini-batches cut" --net 1:rate=100mbit
@@ -163,6 +166,7 @@ loses() {
     script_shares 1:1
     expect 0 run -r run -n 2 -p "$restless" "${command[@]}"
     stderr_has 'its script changes "0.weight" otherwise'
+    json_true run/summary.json '.per_worker[1].left_out | test("^it was removed: its script")'
     stdout_has "because a worker has computed with other weights than the lead worker"
     [ -s out/other_weights ]
 }

@@ -53,6 +53,8 @@ class Group:
     def warn(self, text):
         self.warnings.append(text)
 
+    warn_of_obstacle = warn
+
     def differ(self, cause, advice="", can_check=True):
         self.warn(f"{cause}: {advice}")
 

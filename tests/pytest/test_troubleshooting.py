@@ -25,10 +25,11 @@ LEAST_WORDS = 4  # of an item, so that it cannot fit a message by chance
 
 # The functions that take a message, and its place among their arguments.
 SPEAKERS = {"warn": 0, "_warn": 0, "differ": 0, "doubt": 0, "give_up": 0,
-            "count_affected": 0, "judge": 1}
+            "warn_of_obstacle": 0, "count_affected": 0, "judge": 1}
 
 # What the functions that warn make of their first arguments.
-FORMS = {"warn": "{}", "_warn": "{}", "doubt": "{}: {}",
+FORMS = {"warn": "{}", "_warn": "{}", "warn_of_obstacle": "{}",
+         "doubt": "{}: {}",
          "differ": "the result differs from the script alone, because {}: {}"}
 WORKER = "worker 0 (local): "  # the run puts it before a script's warning
 USUAL_VALUE = "train.py:120"

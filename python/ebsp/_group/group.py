@@ -386,6 +386,13 @@ class Group:
             if rest := _advice.complete_advice(text):
                 self.warn(rest)
 
+    def warn_of_obstacle(self, text: str) -> None:
+        """The text says why the workers share little, and what helps. The last
+        lines of a run that has not helped repeat it."""
+        if text not in self._warned:
+            self.client.report(_abi.REPORT_WARNING, text, _abi.WARNING_OBSTACLE)
+        self.warn(text)
+
     def differ(self, cause: str, advice: str = "") -> None:
         """The run does not train what the script trains alone. It warns now,
         and its summary names the cause. `cause` is a short clause that can

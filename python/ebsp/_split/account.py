@@ -155,6 +155,7 @@ class Account:
         return self._split_ns / (self._split_ns + max(self._whole_ns, 1))
 
     def _advise(self, size: int) -> None:
+        warn = self._group.warn_of_obstacle
         _, module, reason = self._obstacle
         cause = f"{module} stays whole, as {reason}" if module else reason
         exact = ("give its mini-batches more samples" if self._accumulates()
@@ -163,17 +164,17 @@ class Account:
             self._accumulates()) else f"{exact}, or {_CUT}"
         if self.is_idle and module and (
                 size < 2 * self._group.client.start.least):
-            self._group.warn(
+            warn(
                 "one worker computes all mini-batches, because they have too "
                 f"few samples to divide: {exact}, or use -p elasticbsp")
         elif self.is_idle:
-            self._group.warn("one worker computes all mini-batches, "
-                             f"because {cause}: {advice}")
+            warn("one worker computes all mini-batches, "
+                 f"because {cause}: {advice}")
         elif self._splits_little():
-            self._group.warn("the workers split little of the computing, "
-                             f"because {cause}: {advice}")
+            warn("the workers split little of the computing, "
+                 f"because {cause}: {advice}")
         elif self._loads and self._loads_too_long():
-            self._group.warn(
+            warn(
                 "every worker loads whole mini-batches, which leaves split "
                 f"calls no gain: give the loader more processes, or {_CUT}")
 

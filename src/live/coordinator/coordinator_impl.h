@@ -163,8 +163,10 @@ struct worker_slot {
         int64_t since_ns;
         char why[WIRE_TEXT_CAP]; /* it has left */
     } deferred;
-    /* Why it has rested, as a clause that can follow "because"; or empty. */
+    /* Why it has last missed steps, as a clause that can follow "because"; or
+     * empty.  The remedy is a constant, or NULL. */
     char left_out[WIRE_TEXT_CAP];
+    const char *remedy;
     bool sent_error;    /* it has sent ERROR with the reason of its failure */
     bool is_hopeless;   /* it has said that another process would fail alike */
     bool is_too_far;    /* or that the run has gone back to before its place */
@@ -262,7 +264,8 @@ struct coordinator {
     struct verdict verdict; /* what the engine has found in this session */
     double split_part;      /* of the modules' time, as a program has told */
     bool has_split_part;
-    bool wants_other_policy; /* see coordinator_wants_other_policy */
+    char obstacle[WIRE_TEXT_CAP]; /* the last warning that little is shared */
+    bool wants_other_policy;      /* see coordinator_wants_other_policy */
     bool lacks_saver; /* a program's lead was lost, and no other took over */
 
     /* Each of these belongs to the folder of an engine or a placement, and is
@@ -490,6 +493,8 @@ void coordinator_expect(struct worker_slot *w);
 /* Ends the process of the rank at once, if there is one. */
 void slot_kill(struct worker_slot *w);
 void coordinator_worker_start(struct coordinator *co, struct worker_slot *w);
+/* Notes for the summary why it misses steps; see `left_out`. */
+void slot_leave_out(struct worker_slot *w, const char *why, const char *remedy);
 /* Writes "worker 2 (host): why". */
 void slot_describe(const struct worker_slot *w, const char *why, char *to,
                    size_t cap);

@@ -221,10 +221,24 @@ slot_describe(const struct worker_slot *w, const char *why, char *to,
         str_printf(to, cap, "worker %u (%s): %s", w->rank, w->host, why);
 }
 
-static void
-lost_event(struct coordinator *co, const struct worker_slot *w, const char *why,
-           const char *then)
+void
+slot_leave_out(struct worker_slot *w, const char *why, const char *remedy)
 {
+    str_printf(w->left_out, sizeof w->left_out, "%s", why);
+    w->remedy = remedy;
+}
+
+/* The reason of a removal has its own remedy. */
+static void
+note_loss(struct coordinator *co, struct worker_slot *w, const char *why,
+          const char *then)
+{
+    bool is_removed = strcmp(then, "remove") == 0;
+    char text[sizeof w->left_out];
+
+    str_printf(text, sizeof text, "it was %s: %.*s",
+               is_removed ? "removed" : "lost", (int)strcspn(why, "\n"), why);
+    slot_leave_out(w, text, is_removed ? NULL : "see the log of the run");
     events_begin(co->c.events, clock_now_ns(), "lost");
     events_uint(co->c.events, "rank", w->rank);
     events_uint(co->c.events, "life", w->life);
@@ -315,11 +329,11 @@ part_with_joined(struct coordinator *co, struct worker_slot *w, const char *why,
     if (coordinator_is_past_first_training(co) ||
         (co->state.phase == COORDINATOR_TRAINING &&
          coordinator_count(co, SLOT_REMAINING) > 1)) {
-        lost_event(co, w, why, "drop");
+        note_loss(co, w, why, "drop");
         drop(co, w, text);
         return;
     }
-    lost_event(co, w, why, "replace");
+    note_loss(co, w, why, "replace");
     log_warn(co->c.log, "run", "%s\nwaiting for a joiner", text);
     replace(w);
     w->is_vacant = true;
@@ -331,7 +345,7 @@ static void
 await_host(struct coordinator *co, struct worker_slot *w, const char *why,
            const char *text)
 {
-    lost_event(co, w, why, "replace");
+    note_loss(co, w, why, "replace");
     outage_note_loss(w, text);
     replace(w);
     CALL_OPTIONAL(co->engine->on_replace, w);
@@ -365,7 +379,7 @@ coordinator_worker_lost(struct coordinator *co, struct worker_slot *w,
     err_set(&co->first_loss, code, "%s", text); /* keeps the first one */
     slot_kill(w);
     if (recurrence_judge(w, code, why, &err)) {
-        lost_event(co, w, why, "abort");
+        note_loss(co, w, why, "abort");
         slot_set_state(w, SLOT_ABSENT);
         coordinator_give_up(co, &err);
         return;
@@ -376,7 +390,7 @@ coordinator_worker_lost(struct coordinator *co, struct worker_slot *w,
         return;
     }
     if (may_replace && is_excused(co, w, code)) {
-        lost_event(co, w, why, "replace");
+        note_loss(co, w, why, "replace");
         log_warn(co->c.log, "run",
                  "%s\nstarting it again: it was the coordinator that was "
                  "stopped, so this counts as no restart",
@@ -389,7 +403,7 @@ coordinator_worker_lost(struct coordinator *co, struct worker_slot *w,
     if (f->on_loss == ON_LOSS_ABORT || w->is_hopeless ||
         (f->on_loss == ON_LOSS_REPLACE && !is_outage &&
          is_hopeless(co, w, code))) {
-        lost_event(co, w, why, "abort");
+        note_loss(co, w, why, "abort");
         slot_set_state(w, SLOT_ABSENT);
         err_set(&err, code, "%s", text);
         coordinator_give_up(co, &err);
@@ -401,7 +415,7 @@ coordinator_worker_lost(struct coordinator *co, struct worker_slot *w,
     }
     again = may_replace && f->on_loss == ON_LOSS_REPLACE &&
             (w->tries < f->max_restarts || w->has_new_limit);
-    lost_event(co, w, why, again ? "replace" : "drop");
+    note_loss(co, w, why, again ? "replace" : "drop");
     if (again && w->has_new_limit) {
         log_warn(co->c.log, "run",
                  "%s\nstarting it again with smaller mini-batches, which "
@@ -446,7 +460,7 @@ coordinator_worker_missed(struct coordinator *co, struct worker_slot *w)
         err_set(&err, ERR_FAIL, "%s", text);
         coordinator_remember_failure(co, &err);
     }
-    lost_event(co, w, w->why, "end");
+    note_loss(co, w, w->why, "end");
     log_line(co->c.log, co->state.failure.code ? LOG_INFO : LOG_WARN, "run",
              "%s\nit has not come back by the end", text);
     slot_kill(w);
@@ -458,7 +472,7 @@ coordinator_worker_dismiss(struct coordinator *co, struct worker_slot *w,
 {
     log_warn(co->c.log, "run", "worker %u (%s) is removed: %s", w->rank,
              w->host, why);
-    lost_event(co, w, why, "remove");
+    note_loss(co, w, why, "remove");
     silence_end(w);
     w->outage = (struct slot_outage){0};
     CALL_OPTIONAL(co->engine->forget, w);

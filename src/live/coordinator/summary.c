@@ -206,7 +206,7 @@ worker_json(const struct worker_slot *w)
             clock_seconds(t->pull_hidden_ns));
     return json_pack(
         "{s:I, s:s, s:I, s:I, s:o, s:f, s:f, s:I, s:I, s:i, s:i, s:i, s:o*, "
-        "s:o*}",
+        "s:o*, s:s*}",
         "rank", (json_int_t)w->rank, "host", w->hostname, "iterations",
         (json_int_t)w->sums.iterations, "samples", (json_int_t)w->sums.samples,
         "seconds", sec ? sec : json_null(), "setup_seconds",
@@ -218,7 +218,7 @@ worker_json(const struct worker_slot *w)
         (int)w->restarts, "rejoins", (int)w->rejoins, "bad_pushes",
         (int)w->trust.bad_pushes, "suspicion",
         isnan(suspicion) ? NULL : json_real(suspicion), "left_out",
-        *w->left_out ? json_text(w->left_out) : NULL);
+        *w->left_out ? json_text(w->left_out) : NULL, "remedy", w->remedy);
 }
 
 /* The share of their own time in which the workers did nothing but transfer. */
@@ -415,6 +415,8 @@ put_traffic(json_t *v, const struct summary *s)
         PUT("gain", gain_to_json(&co->gain));
     if (co->has_split_part)
         PUT("split_part", number(co->split_part));
+    if (*co->obstacle)
+        PUT("obstacle", json_text(co->obstacle));
     if (sums->verdict.kind != VERDICT_NONE)
         PUT("verdict", verdict_to_json(&sums->verdict));
     if (sums->verdict.kind != VERDICT_NONE) /* only a program has one */

@@ -68,7 +68,7 @@ absence_rest(struct worker_slot *w, const char *why)
         return;
     own->rests = true;
     str_escape(shown, sizeof shown, why, strlen(why));
-    str_printf(w->left_out, sizeof w->left_out, "%s", shown);
+    slot_leave_out(w, shown, "run without it, or with -p balance");
     log_warn(w->coordinator->c.log, "run",
              "worker %u (%s) cannot keep up with the lead, and rests, because "
              "%s",

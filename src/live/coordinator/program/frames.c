@@ -129,6 +129,9 @@ program_take_report(struct worker_slot *w, const struct msg_report *m)
         absence_rest(w, m->text);
     else if (m->kind == MSG_REPORT_SIGNAL)
         program_note_signal(w);
+    if (m->kind == EBSP_REPORT_WARNING && (m->samples & EBSP_WARNING_OBSTACLE))
+        str_escape(w->coordinator->obstacle, sizeof w->coordinator->obstacle,
+                   m->text, strlen(m->text));
     program_note_need(w, m);
     w->error.ahead = w->program->ahead;
     w->error.is_out_of_memory |= m->kind == EBSP_REPORT_NO_MEMORY;

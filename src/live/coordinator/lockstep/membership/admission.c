@@ -330,7 +330,7 @@ refuse(struct worker_slot *w, double rate, const char *why)
     bool has_rested = w->lockstep->rank.pause_ns > 0;
     char shown[32];
 
-    lockstep_note_rest(w, REST_FOR_LINK);
+    lockstep_note_rest(w, REST_FOR_LINK, REST_LINK_REMEDY);
     if (n->interval_ns > 0)
         return MEMBER_REFUSED;
     /* After a rest the last measurement is old already. */
@@ -550,7 +550,7 @@ admission_judge_first(struct coordinator *co, bool has_state)
                      "the run begins without worker %u (%s), because its link "
                      "is slow; to train on that machine, make it worker 0",
                      w->rank, w->host);
-            lockstep_note_rest(w, REST_FOR_LINK);
+            lockstep_note_rest(w, REST_FOR_LINK, REST_LINK_REMEDY);
             lockstep_dismiss(w, MEMBER_RESTING, "it rests");
         }
         w->lockstep->newcomer.is_doubted = false;

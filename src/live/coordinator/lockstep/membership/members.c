@@ -133,7 +133,8 @@ explain_rest(struct worker_slot *w, char *to, size_t cap)
     char link[64];
 
     if (l->is_whole && most > 0 && most < l->total) {
-        lockstep_note_rest(w, "it has no room for a whole mini-batch");
+        lockstep_note_rest(w, "it has no room for a whole mini-batch",
+                           "accumulate more and smaller ones");
         return "has no room for a whole mini-batch";
     }
     if ((routes_blame_link(w, link, sizeof link) ||
@@ -142,10 +143,10 @@ explain_rest(struct worker_slot *w, char *to, size_t cap)
                    "does not seem to make the run faster over its link (%s), "
                    "but might with -p auto or with more samples in a step",
                    link)) {
-        lockstep_note_rest(w, REST_FOR_LINK);
+        lockstep_note_rest(w, REST_FOR_LINK, REST_LINK_REMEDY);
         return to;
     }
-    lockstep_note_rest(w, NULL);
+    lockstep_note_rest(w, NULL, NULL);
     if (l->has_accumulated)
         return "does not seem to make the run faster";
     if (l->is_whole)

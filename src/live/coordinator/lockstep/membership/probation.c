@@ -21,7 +21,7 @@
 #define UNSEEN_S     2.0 /* a sum travels for two heartbeats before that shows */
 
 static void
-let_go(struct worker_slot *w, const char *why)
+let_go(struct worker_slot *w, const char *why, const char *remedy)
 {
     log_line(w->coordinator->c.log,
              w->lockstep->rank.n_let_go == 0 ? LOG_WARN : LOG_INFO, "run",
@@ -30,7 +30,7 @@ let_go(struct worker_slot *w, const char *why)
              w->coordinator->lockstep->stop.asked_ns
                  ? ""
                  : ": it rests, and is tried again later");
-    lockstep_note_rest(w, why);
+    lockstep_note_rest(w, why, remedy);
     admission_put_off(w);
     windows_lose(w);
     lockstep_dismiss(w, MEMBER_REFUSED, "it rests");
@@ -57,10 +57,12 @@ end_transfer(const struct worker_slot *receiver, double state_s)
             continue;
         lockstep_reopen_call(w);
         w->lockstep->newcomer.seen_state_s = state_s;
-        let_go(w, co->lockstep->stop.asked_ns
-                      ? "the run stops before its state has arrived"
-                      : "its state would take longer than the run is expected "
-                        "to last");
+        let_go(w,
+               co->lockstep->stop.asked_ns
+                   ? "the run stops before its state has arrived"
+                   : "its state would take longer than the run is expected "
+                     "to last",
+               "only a longer training or a faster link can use it");
     }
 }
 
@@ -92,9 +94,9 @@ check_transfer(struct worker_slot *w, int64_t now_ns)
 
 /* The agent gives up its part in the present sum with its connection. */
 static void
-cut_loose(struct worker_slot *w, const char *why)
+cut_loose(struct worker_slot *w, const char *why, const char *remedy)
 {
-    let_go(w, why);
+    let_go(w, why, remedy);
     if (w->conn)
         conn_close(w->conn, false);
 }
@@ -116,7 +118,8 @@ check_program(struct worker_slot *w, int64_t now_ns)
         idle_s <= ldexp(limit_s, w->lockstep->rank.n_let_go) ||
         !admission_may_let_go(w))
         return;
-    cut_loose(w, "its program does not come to its first step");
+    cut_loose(w, "its program does not come to its first step",
+              "look at its output in the run directory");
 }
 
 /* ---- its first exchange -------------------------------------------------- */
@@ -187,7 +190,7 @@ blame_link(struct worker_slot *w)
         "whole step",
         routes_show_rate(rate, w->lockstep->newcomer.hopeless_rate));
     survey_renew_host(w);
-    cut_loose(w, why);
+    cut_loose(w, why, REST_LINK_REMEDY);
 }
 
 /* ---- all of these -------------------------------------------------------- */

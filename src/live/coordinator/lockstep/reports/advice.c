@@ -2,6 +2,7 @@
 /* Warns of what the steps of a run show about its script, once for each cause.
  */
 #include "base/clock.h"
+#include "base/str.h"
 #include "live/coordinator/lockstep/lockstep.h"
 
 /* An evaluation holds the others up if it takes this much longer than the
@@ -85,12 +86,14 @@ tell_if_indivisible(struct coordinator *co)
     if (!l->has_told_indivisible && has_idle && lead->sums.iterations > 1 &&
         !l->has_accumulated && l->total < 2 * (least > 0 ? least : 1)) {
         l->has_told_indivisible = true;
-        log_warn(co->c.log, "run",
-                 "a step has one mini-batch of %llu sample%s, which cannot be "
-                 "divided: accumulate (gradient_accumulation_steps, "
-                 "accumulate_grad_batches, ebsp.windows), which is exact, or "
-                 "use -p elasticbsp",
-                 (unsigned long long)l->total, l->total > 1 ? "s" : "");
+        str_printf(
+            co->obstacle, sizeof co->obstacle,
+            "a step has one mini-batch of %llu sample%s, which cannot be "
+            "divided: accumulate (gradient_accumulation_steps, "
+            "accumulate_grad_batches, ebsp.windows), which is exact, or "
+            "use -p elasticbsp",
+            (unsigned long long)l->total, l->total > 1 ? "s" : "");
+        log_warn(co->c.log, "run", "%s", co->obstacle);
     }
     l->last_step.steps = lead->lockstep->call.steps;
 }

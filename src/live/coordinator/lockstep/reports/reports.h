@@ -26,9 +26,12 @@ void lockstep_judge_step(struct coordinator *co);
 void lockstep_conclude(struct coordinator *co);
 
 /* rests.c */
-#define REST_FOR_LINK "its link is too slow"
-/* `why` can follow "because".  NULL: the policy has chosen this rest. */
-void lockstep_note_rest(struct worker_slot *w, const char *why);
+/* The arguments are those of slot_leave_out.  Without `why` the policy has
+ * chosen this rest. */
+void lockstep_note_rest(struct worker_slot *w, const char *why,
+                        const char *remedy);
+#define REST_FOR_LINK    "its link is too slow"
+#define REST_LINK_REMEDY "try -p auto, or more samples in a step"
 /* Explains the policy's choices, by the steps at the end of the training. */
 void lockstep_explain_rests(struct coordinator *co);
 

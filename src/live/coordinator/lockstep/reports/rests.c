@@ -10,27 +10,33 @@
 #define SHORT_STEP_S 1.0
 
 void
-lockstep_note_rest(struct worker_slot *w, const char *why)
+lockstep_note_rest(struct worker_slot *w, const char *why, const char *remedy)
 {
     w->lockstep->rank.rests_by_choice = !why;
-    str_printf(w->left_out, sizeof w->left_out, "%s", why ? why : "");
+    slot_leave_out(w, why ? why : "", remedy);
 }
 
-/* A policy gives no reason for a rest.  If the worker is fast enough, the fixed
- * costs of sharing have outweighed its work. */
+/* A policy gives no reason for a rest.  Unless the program has named an
+ * obstacle, the fixed costs of sharing have outweighed the work of a worker
+ * that is fast enough. */
 static void
 explain_choice(struct worker_slot *w)
 {
+    static const char no_gain[] = "it has not made the run faster";
     double step_s = admission_time_step(w->coordinator);
     double pass_s = w->lockstep->rank.least_pass_s;
+    char why[64];
 
-    if (pass_s > 0 && pass_s <= SLOW_PASS_STEPS * step_s &&
-        step_s < SHORT_STEP_S)
-        str_printf(w->left_out, sizeof w->left_out,
-                   "steps of %.3g ms are too short to share", 1000 * step_s);
+    str_printf(why, sizeof why, "steps of %.3g ms are too short to share",
+               1000 * step_s);
+    if (*w->coordinator->obstacle)
+        slot_leave_out(w, no_gain, NULL);
+    else if (pass_s > 0 && pass_s <= SLOW_PASS_STEPS * step_s &&
+             step_s < SHORT_STEP_S)
+        slot_leave_out(w, why, "give a step more samples, or run alone");
     else
-        str_printf(w->left_out, sizeof w->left_out,
-                   "it has not made the run faster");
+        slot_leave_out(w, no_gain,
+                       "give a step more samples, or run without this worker");
 }
 
 void
