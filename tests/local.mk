@@ -149,6 +149,7 @@ BATS_TESTS += tests/bats/photos.bats tests/bats/arrays.bats
 BATS_TESTS += tests/bats/gain.bats tests/bats/gpu-workers.bats
 BATS_TESTS += tests/bats/max-batch.bats \
 	tests/bats/verdict.bats tests/bats/proof.bats tests/bats/variables.bats \
+	tests/bats/trial.bats \
 	tests/bats/last-lines.bats
 check_PROGRAMS += tests/tools/photos
 tests_tools_photos_SOURCES = tests/tools/photos.c tests/unit/pictures.h

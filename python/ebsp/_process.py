@@ -68,6 +68,11 @@ def is_resumed() -> bool:
     return os.getenv("EBSP_RESUMED") == "1"
 
 
+def is_trial() -> bool:
+    """Whether this run is the short one of `ebsp check`."""
+    return os.getenv("EBSP_HOOK_TRIAL") == "1"
+
+
 def count_run_tensors() -> int:
     """Those of the training that this process joins late, or else 0."""
     return 0 if has_left_training() else int(

@@ -35,6 +35,7 @@ libebsp_a_SOURCES += \
 	src/cmd/check/options.h \
 	src/cmd/check/proof.c \
 	src/cmd/check/report.c \
+	src/cmd/check/trial.c \
 	src/cmd/complete/complete.c src/cmd/complete/complete.h \
 	src/cmd/complete/kind.c \
 	src/cmd/complete/line.c \

@@ -304,6 +304,16 @@ test_other_work(void)
     make_steps(&r, 45, 37, 91);
     expect(&r, 1, 30 + 50 * 0.128, 1e-6, "alone it compiles for one size only");
 
+    r = cut(0, 0.001);
+    r.machine[1].extra_s = 30;
+    make_steps(&r, 5, 64, 64);
+    r.machine[1].extra_s = 0;
+    make_steps(&r, 5, 37, 91);
+    gain_meter_restart(&r.meter);
+    r.seconds = 0;
+    make_steps(&r, 45, 37, 91);
+    expect(&r, 1, 45 * 0.128, 1e-6, "a restart leaves out the earlier steps");
+
     r = accumulating(1, true);
     make_steps(&r, 10, 10, 4);
     gain_meter_undo(&r.meter, 70);

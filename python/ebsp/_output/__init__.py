@@ -13,6 +13,7 @@ The engine does not import this folder, and --no-protect-files switches it off.
     outputs.py    the files that a process has opened for writing
     claims.py     which files the living workers of this machine write
     trackers.py   which worker opens the trackers
+    trial.py      ends the script in the short run of `ebsp check`
     audit.py      the audit hook
     tracing.py    follows some of the script's frames line by line
     results/      sends the changes of the other workers to drafts

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from .. import _advice
+from .. import _advice, _process
 from .._client.whereabouts import name_error
 from .._error import exit_now
 from .._group.events import Epoch, Listener
@@ -17,6 +17,7 @@ from .loop_end import LoopEnd
 from .overtime import limit_overtime
 from .results.folders import EachFolder, OneFolder
 from .results.start import view
+from .trial import Trial
 
 
 class Protection(Listener):
@@ -36,6 +37,10 @@ class Protection(Listener):
                                  run.membership.last_lines, owner)
         names.on_undo(self.files.claims.release)
         names.on_undo(tracing.unwatch_lines)
+
+    def list_listeners(self) -> list[Listener]:
+        trial = [Trial(self._run)] if _process.is_trial() else []
+        return [self.results, self, *trial]
 
     def on_join(self) -> None:
         self.files.watch()
@@ -92,5 +97,4 @@ class Protection(Listener):
 
 
 def make_listeners(run: LockstepRun) -> list[Listener]:
-    protection = Protection(run)
-    return [protection.results, protection]
+    return Protection(run).list_listeners()

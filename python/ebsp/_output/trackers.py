@@ -17,7 +17,7 @@ def _may_open() -> bool:
     may log. An unchanged script is started again, unless the user has chosen
     the policy. The steps of `ebsp check` are no training, so nothing tracks
     them."""
-    if finding.is_asked():
+    if finding.is_asked() or _process.is_trial():
         return False
     if not _process.is_lockstep():
         return not _claim.may_join() or (_process.leads()

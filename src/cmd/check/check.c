@@ -70,8 +70,9 @@ static const struct argp argp = {
     .doc = "Check hosts, data and network before a run: "
            "reach every host, compare versions, data and clocks, look at "
            "processors, memory and disks, measure the network and how fast "
-           "each host computes.  With -p balance and a Python script, run its "
-           "first steps with whole and with cut mini-batches, and compare them."
+           "each host computes.  Run the first steps of a Python script, to "
+           "see what its workers share and gain, and whether cut mini-batches "
+           "give its gradient."
            "\vExit status: 0 nothing wrong, or warnings only; else that of "
            "the first error: 2 usage; 3 job or data; 5 a host or the network; "
            "6 protocol or authentication.  See ebsp-check(1), ebsp-hosts(5).",
@@ -142,6 +143,8 @@ check_job(const struct check_options *o, struct err *err)
     if (r == 0)
         r = check_peers(&c, err);
     if (r == 0)
+        r = check_try(&c, o, err);
+    if (r == 0)
         r = check_prove(&c, err);
     if (r == 0)
         r = report(&c, o->json, err);
@@ -161,6 +164,8 @@ run(int argc, char **argv, struct err *err)
     int mine = program_options_take_command(&o.program, argc, argv);
     int r = cmd_parse(&argp, mine, argv, &o, err);
 
+    o.words = (const char *const *)argv + 1;
+    o.n_words = (size_t)mine - 1;
     if (r == 0)
         r = program_options_override(&o.program, &o.overrides, err);
     if (r == 0)

@@ -168,13 +168,13 @@ everything(const struct check *c)
     check_first_error(c, &first);
     snprintf(hash, sizeof hash, "%016" PRIx64, c->data_hash);
     return json_pack(
-        "{s:s, s:s, s:i, s:s, s:i, s:s, s:o, s:o, s:o, s:o, s:o, s:O?}", "job",
-        c->job.name, "version", join_version(), "protocol", WIRE_VERSION,
+        "{s:s, s:s, s:i, s:s, s:i, s:s, s:o, s:o, s:o, s:o, s:o, s:O?, s:O?}",
+        "job", c->job.name, "version", join_version(), "protocol", WIRE_VERSION,
         "verdict", check_verdicts[worst], "exit_status", (int)first.code,
         "data_hash", hash, "data_bytes", integer(c->data_bytes), "model_bytes",
         integer(c->model_bytes), "checkpoint_bytes",
         integer(c->checkpoint_bytes), "hosts", hosts, "links", links, "proof",
-        c->proof);
+        c->proof, "trial", c->trial.root);
 }
 
 int

@@ -61,8 +61,8 @@ is_known_script(const struct program *p, const char *name)
 
 /* Only the Python package ends a program early.  Any other would train to its
  * end and save its model. */
-static bool
-can_be_ended(const struct program *p)
+bool
+check_can_end(const struct program *p)
 {
     if (p->is_ddp && !has_hook(p))
         return false;
@@ -282,14 +282,22 @@ note_result(struct check *c, struct err *err)
     return 0;
 }
 
+/* A run tests the other ways to share by itself. */
+static bool
+may_cut(const struct check *c)
+{
+    return !c->trial.root || check_has_tried_cut(c) ||
+           c->job.program.mini_batches == PROGRAM_CUT;
+}
+
 int
 check_prove(struct check *c, struct err *err)
 {
-    if (!c->job.program.is_lockstep ||
+    if (!c->job.program.is_lockstep || !may_cut(c) ||
         (c->job.program.is_ddp && strcmp(c->job.policy, "bsp") == 0) ||
         check_worst(&c->node[0].findings) == CHECK_ERROR)
         return 0;
-    if (!can_be_ended(&c->job.program))
+    if (!check_can_end(&c->job.program))
         c->proof = make_result(
             CHECK_WARNING, "not_compared",
             "the program was not run, because the command names no Python "

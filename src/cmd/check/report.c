@@ -248,6 +248,7 @@ check_print(FILE *to, const struct check *c)
     fputc('\n', to);
     if (print_gpus(to, c))
         fputc('\n', to);
+    check_print_trial(to, c);
     check_print_proof(to, c);
     for (size_t i = 0; i < c->n_nodes; i++)
         for (size_t k = 0; k < c->node[i].findings.n; k++) {

@@ -18,6 +18,7 @@ const struct job_key job_keys[] = {
     {"auto_join", KEY_PROGRAM | KEY_JOINER},
     {"checks", KEY_PROGRAM | KEY_JOINER},
     {"protect_files", KEY_PROGRAM | KEY_JOINER},
+    {"trial", KEY_PROGRAM | KEY_JOINER},
     {"lockstep", KEY_PROGRAM | KEY_JOINER},
     {"max_batch", KEY_PROGRAM | KEY_JOINER},
     {"mini_batches", KEY_PROGRAM | KEY_JOINER},

@@ -331,6 +331,7 @@ program_read(struct job *j, const struct jcur *root, struct err *err)
         jcur_bool_or(root, "auto_join", &p->joins_trainers, err) != 0 ||
         jcur_bool_or(root, "checks", &p->has_checks, err) != 0 ||
         jcur_bool_or(root, "protect_files", &p->protects_files, err) != 0 ||
+        jcur_bool_or(root, "trial", &p->is_trial, err) != 0 ||
         jcur_bool_or(root, "same_seeds", &p->has_same_seeds, err) != 0 ||
         jcur_bool_or(root, "local_steps", &p->expects_local_steps, err) != 0 ||
         jcur_bool_or(root, "compares_folders", &p->compares_folders, err) !=

@@ -91,7 +91,8 @@ struct program {
     bool joins_trainers; /* also in an unchanged script */
     bool has_same_seeds; /* although it is not in lockstep */
     bool is_ddp;         /* in lockstep, with gradients that PyTorch carries */
-    bool expects_local_steps;        /* see program_expect_local_steps */
+    bool expects_local_steps; /* see program_expect_local_steps */
+    bool is_trial; /* of "ebsp check": the script makes only its first steps */
     bool has_checks, protects_files; /* the optional parts of the package */
     /* An earlier release has begun the run.  Its hashes of samples and scripts
      * include where their files lie. */

@@ -30,6 +30,10 @@ struct gain {
     double lost[GAIN_LOSSES]; /* shares of the workers' time */
 };
 
+/* The estimate of a longer trial leaves out so many steps, in which the run
+ * makes its tests and finds the shares. */
+#define GAIN_TRIAL_WARM_UP 12
+
 /* Writes an event, and returns a new object, with the same keys. */
 void gain_log(const struct gain *g, struct events *e, int64_t now_ns);
 json_t *gain_to_json(const struct gain *g);

@@ -132,6 +132,7 @@ struct check {
     struct buf program_env; /* of a program */
     bool has_peers;         /* the policy is decentralized */
     json_t *proof;          /* the result of a script's first steps, or NULL */
+    struct json_doc trial;  /* the summary of a short run; may be empty */
     uint64_t data_hash;
     double data_bytes, model_bytes, checkpoint_bytes; /* size of each */
     struct check_node *node;

@@ -156,6 +156,7 @@ check_release(struct check *c)
     mem_free(c->node_of_rank);
     mem_free(c->link);
     json_decref(c->proof);
+    json_doc_release(&c->trial);
     buf_release(&c->program_env);
     cluster_release(&c->cluster);
     job_release(&c->job);

@@ -13,7 +13,7 @@ import time
 from typing import Any, Callable, ContextManager
 
 from ..._patch import names
-from ..._process import has_left_training, tells_workers_apart
+from ..._process import has_left_training, is_trial, tells_workers_apart
 from ..claims import is_on_local_disk
 from . import scratch, twins
 from .caches import is_below
@@ -159,6 +159,8 @@ class Drafting:
             scratch.set_links(twins.link(view.drafts))
 
     def _publish(self, paths: list[str]) -> None:
+        if is_trial():
+            return
         with view.plain(), self._unwatched():
             view.drafts.flush()
             for path in dict.fromkeys(paths):

@@ -51,7 +51,7 @@ class Start(Rule):
         self._claims = Claims()
         self._has_waited = _process.leads()  # for the join of worker 0
         self._is_second = False  # worker 0 has gone first in this folder
-        self._repeats = _process.is_resumed()
+        self._repeats = _process.is_resumed() or _process.is_trial()
         self._pid, self._step = os.getpid(), BEFORE_JOIN
         self._has_looked = self._has_changed = False
         self._locks: set[str] = set()  # files that lock while they exist

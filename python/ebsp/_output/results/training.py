@@ -15,6 +15,7 @@ from ..._group.events import Epoch, Listener
 from ..._group.passes import Pass
 from ..._lockstep.run import LockstepRun
 from ..._patch import names
+from ..._process import is_trial
 from ..files import Files
 from ..following import Following
 from .drafting import Drafting, has_changed
@@ -55,6 +56,8 @@ class Results(Listener, Drafting, Rule):
     # ---- the rule ----
 
     def is_draft(self, path: str = "") -> bool:
+        if is_trial():
+            return True
         if path and self._run.evaluation.is_for_all and not self._group.leads:
             return view.drafts.covers(path) and any(
                 path == x for _, x in view.drafts.list_open())

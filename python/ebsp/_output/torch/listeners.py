@@ -12,4 +12,4 @@ def make_listeners(run: LockstepRun) -> list[Listener]:
     protection = Protection(run)
     guard_saves(protection.files, run.membership, run.local,
                 run.group.count_steps, protection.results.is_draft)
-    return [protection.results, protection]
+    return protection.list_listeners()

@@ -172,6 +172,28 @@ gain_meter_undo(struct gain_meter *m, uint64_t samples)
     m->undone = fmin(m->undone + (double)samples, m->samples);
 }
 
+static void
+forget_once(struct alone *a)
+{
+    a->pauses_s = a->first_s = a->warm_up_s = 0;
+}
+
+void
+gain_meter_restart(struct gain_meter *m)
+{
+    *m = (struct gain_meter){.worker = m->worker, .n_workers = m->n_workers};
+    for (uint32_t i = 0; i < m->n_workers; i++) {
+        struct gain_worker *w = m->worker[i];
+
+        if (!w)
+            continue;
+        w->shared_s = w->away_s = 0;
+        forget_once(&w->cut);
+        forget_once(&w->whole);
+        forget_once(&w->planned.passes);
+    }
+}
+
 /* ---- the estimate -------------------------------------------------------- */
 
 /* What a worker would take alone. */

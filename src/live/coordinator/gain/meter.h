@@ -51,6 +51,9 @@ int gain_meter_add(struct gain_meter *m, const struct gain_part *p);
 void gain_meter_end(struct gain_meter *m);
 /* The run has gone back to a checkpoint, and will repeat so many samples. */
 void gain_meter_undo(struct gain_meter *m, uint64_t samples);
+/* The estimate will be about the steps from now on.  What the earlier ones have
+ * shown of the workers' speeds is kept. */
+void gain_meter_restart(struct gain_meter *m);
 struct gain gain_meter_estimate(const struct gain_meter *m);
 
 #endif

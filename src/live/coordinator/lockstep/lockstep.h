@@ -163,6 +163,7 @@ struct run_lockstep {
     } stop;
     struct {
         struct gain_meter meter;
+        uint64_t n_steps;           /* that it has seen in a trial */
         int64_t step_ns, logged_ns; /* the last step and estimate; 0: none */
     } gain;
     uint32_t avoided;       /* EBSP_RESULT_NO_* */

@@ -21,7 +21,7 @@
 #define BRIEF_RUN_S 6.0
 
 /* A program that starts in a moment may well end in one, so all of its workers
- * get the time to start. */
+ * get the time to start.  So do those of a trial. */
 bool
 program_has_waited_for_start(const struct coordinator *co, double more_s)
 {
@@ -30,7 +30,7 @@ program_has_waited_for_start(const struct coordinator *co, double more_s)
 
     return first->state == SLOT_READY && waited_s > START_S + more_s &&
            clock_seconds(first->sums.setup_ns) + waited_s > BRIEF_RUN_S &&
-           !test_start_needs_all();
+           !co->c.job->program.is_trial && !test_start_needs_all();
 }
 
 /* Rounds do not depend on any time, so that their runs can be repeated. */

@@ -119,6 +119,9 @@ count_step(struct coordinator *co, int64_t now_ns)
     int64_t since_ns = l->gain.step_ns ? l->gain.step_ns : co->state.start_ns;
     struct gain_step step = describe_step(co, since_ns, now_ns);
 
+    if (co->c.job->program.is_trial && step.samples > 0 &&
+        l->gain.n_steps++ == GAIN_TRIAL_WARM_UP)
+        gain_meter_restart(&l->gain.meter);
     script_step(co, &step);
     gain_meter_begin(&l->gain.meter, &step);
     for (struct worker_slot *w = co->slot; w < co->slot + co->n_slots; w++) {
