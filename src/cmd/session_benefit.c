@@ -37,11 +37,17 @@ is_resumed(const struct benefit *b)
 }
 
 static bool
+has_missed_most(const struct benefit *b, const json_t *w)
+{
+    return json_get_number(w, "iterations") < b->most_iterations / 2;
+}
+
+static bool
 has_computed_little(const struct benefit *b, const json_t *w)
 {
     return get_samples(w) < LITTLE * get_samples(b->busiest) ||
            (w != b->busiest && *json_get_text(w, "left_out") &&
-            json_get_number(w, "iterations") < b->most_iterations / 2);
+            has_missed_most(b, w));
 }
 
 /* ---- the answer ---------------------------------------------------------- */
@@ -134,7 +140,7 @@ print_measured_cause(FILE *to, const struct benefit *b, const json_t *w)
         fprintf(to,
                 ", because the training was over before it could take part: %s",
                 too_short);
-    else if (present_s < b->longest_s / 2)
+    else if (present_s < b->longest_s / 2 && has_missed_most(b, w))
         fprintf(to, ", because it has taken part for only %s of %s: %s",
                 str_duration(part, present_s), str_duration(all, b->longest_s),
                 too_short);
@@ -217,6 +223,8 @@ benefit_print(FILE *to, const struct benefit *b, const char *subject)
 
     if (b->kind != BENEFIT_UNKNOWN)
         print_answer(to, b, subject);
+    else if (json_object_get(b->summary, "gain"))
+        fprintf(to, "it is not known whether %s has helped\n", subject);
     has_idle = print_idle_workers(to, b);
     if (*obstacle && (has_idle || b->kind != BENEFIT_GAINED))
         fprintf(to, "%s\n", str_show(shown, obstacle));

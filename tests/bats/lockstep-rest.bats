@@ -66,6 +66,15 @@ last_pusher() { jq -s 'map(select(.event == "push"))[-1].rank' run/events.jsonl;
 }
 
 # bats test_tags=extra
+@test "no estimate compares with a worker that has computed little" {
+    script_lockstep_times 0+3 0+1
+    passes 2 "resting.py --steps 40" -p "${lead_rests/who=0/who=1}"
+    json_true run/summary.json '.gain.fastest == 1'
+    stdout_has "of the samples, because"
+    [[ $output != *"times as fast"* ]]
+}
+
+# bats test_tags=extra
 @test "a resting worker outlives the only working one, and has not failed" {
     expect 0 run -r run -n 2 -p "${lead_rests/who=0/who=1}" --on-worker-loss drop \
         -- "$python" "$programs/resting.py" --die 12
