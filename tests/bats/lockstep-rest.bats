@@ -68,9 +68,9 @@ last_pusher() { jq -s 'map(select(.event == "push"))[-1].rank' run/events.jsonl;
 # bats test_tags=extra
 @test "no estimate compares with a worker that has computed little" {
     script_lockstep_times 0+3 0+1
-    passes 2 "resting.py --steps 40" -p "${lead_rests/who=0/who=1}"
+    passes 2 "resting.py --steps 40" -p "${lead_rests/rest=4,who=0/rest=10,who=1}"
     json_true run/summary.json '.gain.fastest == 1'
-    stdout_has "of the samples, because"
+    stdout_has "it is not known whether the run has helped"
     [[ $output != *"times as fast"* ]]
 }
 

@@ -390,7 +390,8 @@ class Group:
         """The text says why the workers share little, and what helps. The last
         lines of a run that has not helped repeat it."""
         if text not in self._warned:
-            self.client.report(_abi.REPORT_WARNING, text, _abi.WARNING_OBSTACLE)
+            self.client.report(_abi.REPORT_WARNING, text,
+                               _abi.WARNING_OBSTACLE)
         self.warn(text)
 
     def differ(self, cause: str, advice: str = "") -> None:
