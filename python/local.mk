@@ -271,6 +271,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_output/torch/saving.py \
 	python/ebsp/_output/tracing.py \
 	python/ebsp/_output/trackers.py \
+	python/ebsp/_output/trial.py \
 	python/ebsp/_patch/__init__.py \
 	python/ebsp/_patch/accelerate.py \
 	python/ebsp/_patch/batch_norm.py \

@@ -162,8 +162,9 @@ class Datasets(Listener):
         group.cutter.bar(barred, group.client.start.batch)
         for rank in barred:
             group.keep_lead()
-            group.warn(f"worker {rank} gets no samples while its data differ "
-                       f"from the lead worker's: {_SAME_DATA}")
+            group.warn_of_obstacle(
+                f"worker {rank} gets no samples while its data differ from "
+                f"the lead worker's: {_SAME_DATA}")
 
     def _find_odd(self, told: dict[int, Sketch]) -> set[int]:
         """Some sketches may be old, so any news is confirmed with new ones."""

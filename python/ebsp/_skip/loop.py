@@ -144,9 +144,10 @@ class Loop(loop.Loop):
             group.warn("workers that split calls take no local steps: for "
                        "these, run with --mini-batches cut")
         elif not (self.wants_split() or self.accumulates):
-            group.warn("one worker computes all mini-batches, because the run "
-                       "has --mini-batches whole: leave that out, or let the "
-                       "program accumulate gradients")
+            group.warn_of_obstacle(
+                "one worker computes all mini-batches, because the run has "
+                "--mini-batches whole: leave that out, or let the program "
+                "accumulate gradients")
 
     def _end_batch(self) -> None:
         if self._has_unseen_step and self.n_passes:

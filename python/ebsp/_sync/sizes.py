@@ -33,7 +33,7 @@ class Sizes:
                 and (cut.is_padded or group.cutter.has_new_size(cut))
                 and not group.cutter.has_stopped_dividing(cut.key)):
             return
-        group.warn(
+        group.warn_of_obstacle(
             f"{name_error(error)} may be because this worker had "
             f"{len(cut.own)} of the {cut.size} samples; from now on one "
             "worker computes each mini-batch: let that line take any share, "

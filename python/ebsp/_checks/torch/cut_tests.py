@@ -254,7 +254,7 @@ class CutTests(Listener):
     def _explain_stop(self, cause: Cause) -> None:
         """Mini-batches are whole from the one in hand on."""
         self._cause = cause
-        self._group.warn(
+        self._group.warn_of_obstacle(
             f"one worker computes each mini-batch, because {cause.value}: "
             f"{REMEDIES[cause].for_trainer}")
         if cause is Cause.CARRIED_STATE:  # which a worker that rests misses
