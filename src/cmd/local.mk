@@ -17,6 +17,7 @@ libebsp_a_SOURCES += \
 	src/cmd/run.c \
 	src/cmd/session.c src/cmd/session.h \
 	src/cmd/session_advice.c src/cmd/session_advice.h \
+	src/cmd/session_benefit.c src/cmd/session_benefit.h \
 	src/cmd/session_result.c src/cmd/session_result.h \
 	src/cmd/trace.c \
 	src/cmd/worker.c \
@@ -34,6 +35,7 @@ libebsp_a_SOURCES += \
 	src/cmd/check/options.h \
 	src/cmd/check/proof.c \
 	src/cmd/check/report.c \
+	src/cmd/check/trial.c \
 	src/cmd/complete/complete.c src/cmd/complete/complete.h \
 	src/cmd/complete/kind.c \
 	src/cmd/complete/line.c \

@@ -21,7 +21,7 @@
 #define BRIEF_RUN_S 6.0
 
 /* A program that starts in a moment may well end in one, so all of its workers
- * get the time to start. */
+ * get the time to start.  So do those of a trial. */
 bool
 program_has_waited_for_start(const struct coordinator *co, double more_s)
 {
@@ -30,7 +30,7 @@ program_has_waited_for_start(const struct coordinator *co, double more_s)
 
     return first->state == SLOT_READY && waited_s > START_S + more_s &&
            clock_seconds(first->sums.setup_ns) + waited_s > BRIEF_RUN_S &&
-           !test_start_needs_all();
+           !co->c.job->program.is_trial && !test_start_needs_all();
 }
 
 /* Rounds do not depend on any time, so that their runs can be repeated. */
@@ -68,7 +68,7 @@ absence_rest(struct worker_slot *w, const char *why)
         return;
     own->rests = true;
     str_escape(shown, sizeof shown, why, strlen(why));
-    str_printf(w->left_out, sizeof w->left_out, "%s", shown);
+    slot_leave_out(w, shown, "run without it, or with -p balance");
     log_warn(w->coordinator->c.log, "run",
              "worker %u (%s) cannot keep up with the lead, and rests, because "
              "%s",
