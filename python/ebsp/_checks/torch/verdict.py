@@ -107,7 +107,7 @@ class Verdict(Listener):
         elif (not any(0 < most < cut.size for *_, most in group.cutter.latest)
               or not is_divided):
             if max(group.size, _process.workers()) > 1:
-                group.warn(
+                group.warn_of_obstacle(
                     "one worker computes each mini-batch, because its code "
                     "hides a BatchNorm: `--batch-norm sync` is exact under "
                     "torch.compile, and `--batch-norm local` changes the "

@@ -54,7 +54,7 @@ class NormCost(Listener):
         if (self._group.leads and not self.is_local
                 and len(shares) > 1 == sum(map(bool, shares))
                 and self._trips_ns > _MOST_PART * self._whole_ns):
-            self._group.warn(
+            self._group.warn_of_obstacle(
                 "one worker computes all mini-batches, because exact "
                 "BatchNorm leaves no gain: `--batch-norm local` saves the "
                 f"{self._trips_ns / 1e6:.0f} ms that its round trips add to "
