@@ -206,6 +206,23 @@ json_get_number(const json_t *object, const char *key)
     return json_is_number(v) ? json_number_value(v) : NAN;
 }
 
+/* From 2^53 on, a real may be another number than the one that was written. */
+bool
+json_is_whole(const json_t *v)
+{
+    const double x = json_real_value(v);
+
+    return json_is_integer(v) ||
+           (json_is_real(v) && x == floor(x) && fabs(x) < 0x1p53);
+}
+
+json_int_t
+json_get_whole(const json_t *v)
+{
+    return json_is_real(v) && json_is_whole(v) ? (json_int_t)json_real_value(v)
+                                               : json_integer_value(v);
+}
+
 bool
 json_is_type(const json_t *object, const char *type)
 {

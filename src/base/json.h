@@ -130,6 +130,11 @@ const char *json_get_text(const json_t *object, const char *key);
 double json_get_number(const json_t *object, const char *key);
 bool json_is_type(const json_t *object, const char *type);
 
+/* For values that people write, where 1.0 and 1e3 are whole numbers.  Both
+ * accept any value, and NULL; the second returns 0 unless the first holds. */
+bool json_is_whole(const json_t *v);
+json_int_t json_get_whole(const json_t *v);
+
 /* A new string; escapes bytes that are not UTF-8 (a path may have any) as
  * str_escape does.  NULL: out of memory. */
 json_t *json_text(const char *s);

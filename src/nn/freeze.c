@@ -22,7 +22,7 @@ freeze_layer(struct graph *g, struct layer *l)
 static int
 freeze_number(struct graph *g, const struct jcur *at, struct err *err)
 {
-    json_int_t wanted = json_integer_value(at->v), n = 0;
+    json_int_t wanted = json_get_whole(at->v), n = 0;
 
     for (size_t i = 0; i < g->n; i++)
         n += g->layer[i].n_seg > 0;
@@ -81,7 +81,7 @@ graph_freeze(struct graph *g, const struct jcur *job, struct err *err)
 
     if (!at.v)
         return 0;
-    if (json_is_integer(at.v))
+    if (json_is_whole(at.v))
         return freeze_number(g, &at, err);
     if (json_is_string(at.v)) {
         if (freeze_name(g, &at, err) != 0)

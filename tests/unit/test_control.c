@@ -78,7 +78,7 @@ test_refused(void)
         {"{\"do\":\"pace\",\"what\":40}", "what: expected a string, got 40"},
         {"{\"do\":\"remove-worker\"}", "rank: expected an integer"},
         {"{\"do\":\"remove-worker\",\"rank\":-1}", "from 0 to 4294967295"},
-        {"{\"do\":\"remove-worker\",\"rank\":1.0}", "got 1.0"},
+        {"{\"do\":\"remove-worker\",\"rank\":1.5}", "got 1.5"},
         {"{\"do\":\"add-worker\"}", "host: expected a string, got nothing"},
         {"{\"do\":\"add-worker\",\"host\":\"\"}", "host: expected a string"},
         {"{\"do\":\"add-worker\",\"host\":\"a\\u0000\"}", "request:1:"},

@@ -96,6 +96,19 @@ typed(void)
     ok(set("[2, 1e1]") && jcur_ints_or(&root, "v", 1, 0, 9, two, &e) != 0,
        "a list is no number");
     err_clear(&e);
+    ok(set("[1.0, 1e3]") &&
+           jcur_ints_or(&root, "v", 2, 0, 1000, two, &e) == 0 && two[0] == 1 &&
+           two[1] == 1000,
+       "whole numbers in a list");
+    ok(set("[1, 1.5]") && jcur_ints_or(&root, "v", 2, 0, 9, two, &e) != 0,
+       "a fraction");
+    fails(&e,
+          "--set v=[1, 1.5]: v[1]: expected an integer from 0 to 9, got 1.5");
+    err_clear(&e);
+    ok(set("[1, 9007199254740993.0]") &&
+           jcur_ints_or(&root, "v", 2, 0, INT64_MAX, two, &e) != 0,
+       "a whole number that a double does not hold");
+    err_clear(&e);
     ok(set("[.5, +2]") && json_real_value(json_array_get(
                               json_object_get(d.root, "v"), 0)) == 0.5,
        "numbers in brackets");

@@ -120,13 +120,6 @@ type_name(const json_t *v)
     }
 }
 
-/* Does %g write it with digits only? */
-static bool
-is_whole(double v)
-{
-    return v == floor(v) && fabs(v) < 1e6;
-}
-
 /* The text that a user typed for this value, or NULL. */
 static const char *
 typed(const struct jcur *c)
@@ -172,9 +165,8 @@ expected(const struct jcur *c, struct err *err, const char *what)
         snprintf(got, sizeof got, "%.40s", text);
     else if (json_is_integer(c->v))
         snprintf(got, sizeof got, "%lld", (long long)json_integer_value(c->v));
-    else if (json_is_real(c->v)) /* 64.0 is no integer: do not show "64" */
-        snprintf(got, sizeof got, "%g%s", json_real_value(c->v),
-                 is_whole(json_real_value(c->v)) ? ".0" : "");
+    else if (json_is_real(c->v))
+        snprintf(got, sizeof got, "%.15g", json_real_value(c->v));
     else if (json_is_string(c->v))
         snprintf(got, sizeof got, "\"%.40s\"", json_string_value(c->v));
     else
@@ -272,6 +264,8 @@ get_int(struct jcur *c, int64_t min, int64_t max, int64_t *out, struct err *err)
 
     if (text && number_i64(text, strlen(text), &v, NULL))
         replace(c, json_integer(v));
+    else if (!text && json_is_real(c->v) && json_is_whole(c->v))
+        replace(c, json_integer(json_get_whole(c->v)));
     v = json_integer_value(c->v);
     if (json_is_integer(c->v) && v >= min && v <= max) {
         *out = v;

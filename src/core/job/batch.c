@@ -67,7 +67,7 @@ int
 batch_adapt_global(struct json_doc *doc, json_int_t workers, struct err *err)
 {
     const char *origin = json_doc_origin(doc, "batch");
-    json_int_t batch = json_integer_value(json_object_get(doc->root, "batch"));
+    json_int_t batch = json_get_whole(json_object_get(doc->root, "batch"));
 
     if (pipeline_peek_round(doc->root) != 0)
         workers = pipeline_peek_round(doc->root);
@@ -83,7 +83,7 @@ int
 batch_fit_global(struct json_doc *doc, size_t n_samples, struct err *err)
 {
     json_int_t global =
-        json_integer_value(json_object_get(doc->root, "global_batch"));
+        json_get_whole(json_object_get(doc->root, "global_batch"));
     size_t half = (n_samples + 1) / 2;
 
     if (json_doc_origin(doc, "global_batch") ||

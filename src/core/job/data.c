@@ -236,7 +236,7 @@ fit_to_embedding(const json_t *layers, struct err *err)
 
     json_array_foreach(layers, i, layer)
     {
-        if (json_is_integer(rows) && find_classes(layer) &&
+        if (json_is_whole(rows) && find_classes(layer) &&
             json_object_set(layer, find_classes(layer), rows) != 0)
             return err_nomem(err);
     }

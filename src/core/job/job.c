@@ -372,8 +372,8 @@ complete_one(struct job *j, bool is_installed, const struct job_override *o,
              size_t n, bool is_saved, struct err *err)
 {
     const json_t *workers = json_object_get(j->doc.root, "workers");
-    json_int_t given = json_is_integer(workers) ? json_integer_value(workers)
-                                                : JOB_DEFAULT_WORKERS;
+    json_int_t given =
+        json_is_whole(workers) ? json_get_whole(workers) : JOB_DEFAULT_WORKERS;
 
     if (override(j, o, n, is_installed, is_saved, err) != 0 ||
         (!is_saved && pipeline_untie(&j->doc, err) != 0) ||

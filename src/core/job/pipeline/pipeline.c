@@ -64,7 +64,7 @@ pipeline_peek_round(const json_t *job)
 
     if (!json_is_object(pipeline))
         return 0;
-    return round ? json_integer_value(round) : PIPELINE_ROUND;
+    return round ? json_get_whole(round) : PIPELINE_ROUND;
 }
 
 static int
@@ -88,7 +88,7 @@ pipeline_untie(struct json_doc *job, struct err *err)
     json_t *layers = json_object_get(job->root, "layers"), *layer;
     size_t i;
 
-    if (json_integer_value(stages) < 2 && json_array_size(stages) == 0)
+    if (json_get_whole(stages) < 2 && json_array_size(stages) == 0)
         return 0;
     json_array_foreach(layers, i, layer)
     {

@@ -301,7 +301,7 @@ take_tokens(struct fit *f, const json_t *embedding, const json_t *from)
 
     if (f->n_tokens == 0 && pretrained_has_tokenizer(&f->model))
         return f->is_gpt2 ? set_new(f, 0, "tokens", json_string("classes")) : 0;
-    if (is_open && json_integer_value(rows) == f->n_tokens)
+    if (is_open && json_get_whole(rows) == f->n_tokens)
         return 0;
     return f->is_gpt2 || (is_open && f->n_tokens > 0)
                ? set(f, 0, "tokens", rows)
@@ -311,7 +311,7 @@ take_tokens(struct fit *f, const json_t *embedding, const json_t *from)
 static json_int_t
 get_context(const json_t *job)
 {
-    return json_integer_value(json_array_get(json_object_get(job, "input"), 0));
+    return json_get_whole(json_array_get(json_object_get(job, "input"), 0));
 }
 
 /* The table keeps its size in a shorter context, and grows for a longer one
@@ -321,7 +321,7 @@ take_positions(struct fit *f, const json_t *embedding, const json_t *from)
 {
     const json_t *given = json_object_get(from, "positions");
     const json_int_t rows =
-        given ? json_integer_value(given) : get_context(f->model.job.root);
+        given ? json_get_whole(given) : get_context(f->model.job.root);
     json_int_t context = get_context(f->doc->root);
 
     if (f->is_gpt2 && context > rows && !json_doc_origin(f->doc, "input[0]")) {
