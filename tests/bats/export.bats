@@ -203,17 +203,17 @@ numpy.savez("x.npz", numpy.arange(3), numpy.arange(576, dtype="uint8").reshape(2
     requires python3 -c 'import importlib.util as u; assert u.find_spec("torch")'
     echo day,hour,price,ok,kind >t.csv
     for i in {10..29}; do
-        echo "2021-02-$((10 + i % 9)),$((i % 7)):30,$((i % 11)).25,$((i % 3))x,k$((i % 2))"
+        echo "2021-02-$((10 + i % 9)),$((i % 7)):30,$((i % 11)).25,$((i % 3))ж,k$((i % 2))"
     done >>t.csv
     expect 0 train table --data t.csv --set data.missing=-999 -q -n 1 --epochs 1 -r run
     expect 0 export run --pytorch net
-    printf '%s\n' 'ok;price;day;hour' '1X;2,5;26.02.2021;6:30 PM' 'NA;2,125;2021-02;' \
-        '2x;-999;2021-02-11T18:00:00Z;03:00:10' 'new;50%;Feb 3, 2021;NA' \
-        '0x;-1,5 €;2021-W07;1:00' >new.csv
+    printf '%s\n' 'ok;price;day;hour' '1Ж;2,5;26.02.2021;6:30 PM' 'NA;2,125;2021-02;' \
+        '2ж;-999;2021-02-11T18:00:00Z;03:00:10' 'new;50%;Feb 3, 2021;NA' \
+        '0ж;-1,5 €;2021-W07;1:00' >new.csv
     answers_alike new.csv
     run ! python3 net/model.py day=tomorrow
     [[ $output == *'column "day": "tomorrow": expected a date like 2024-12-31' ]]
-    printf '%s\n' day,hour,price,ok 44253,1:00,2.5,1x >serial.csv
+    printf '%s\n' day,hour,price,ok 44253,1:00,2.5,1ж >serial.csv
     run ! python3 net/model.py serial.csv
     [[ $output == *'column "day": "44253": expected a date like 2024-12-31' ]]
 }

@@ -236,6 +236,10 @@ found='"\([.classes[].class] | join(",")) \(.training) \(.validation) \(.test)"'
     [[ $(shows .note) == 'photos without a class in train.csv are not used: 18, '* ]]
     sed -i s/discs/rings/ photos/train.csv # the cache must notice
     [[ $(shows "$found") == rings,* ]]
+    sed -i '$s/triangles/TRIANGLES/' photos/train.csv
+    [ "$(shows "$found")" = 'rings,squares,triangles 15 null 3' ]
+    [[ $(shows .note) == *'"TRIANGLES" counts as "triangles"'* ]]
+    sed -i s/TRIANGLES/triangles/ photos/train.csv
     sed 's/^/x/; $a x,99,rings' photos/train.csv >other.csv
     expect 3 data show photos --set data.labels=other.csv
     stderr_has "--set 'data.label=kind'"

@@ -54,6 +54,38 @@ birds() {
     stderr_has 'by earlier rules; see --set data.rules=1'
 }
 
+@test "letter case does not matter in words, labels and groups, but in a run of earlier rules" {
+    awk 'BEGIN {
+        split("red blue RED BLUE", color); split("no yes No", answer)
+        print "color,ok"
+        for (i = 0; i < 60; i++) print color[1 + i % 4] "," answer[1 + i % 3]
+    }' >t.csv
+    local table=(train table --data t.csv -n 1 --epochs 1 -q)
+    expect 0 data show t.csv --set data.groups=color
+    stdout_has '2 words: blue, red'
+    stdout_has '2 classes'
+    stdout_has 'column "ok": letter case does not matter, so "No" counts as "no"'
+    expect 0 "${table[@]}" -r old --set data.rules=5
+    stderr_has 'counts as another class'
+    expect 0 train --resume old --epochs 2 -q
+    expect 0 predict old t.csv
+    [ "$(cut -d ' ' -f 2- <<<"$output" | sort -u | wc -l)" -eq 4 ]
+    expect 0 "${table[@]}" -r new
+    expect 0 predict new t.csv
+    [ "$(cut -d ' ' -f 2- <<<"$output" | sort -u | wc -l)" -eq 2 ]
+}
+
+@test "a whole number in a job may have a point or an exponent" {
+    birds >birds.csv
+    sed -E 's/("units": [0-9]+)/\1.0/; s/"workers": [0-9]+/"freeze": 1.0, "workers": 1e0/' \
+        "$EBSP_SRCDIR/models/table.json" >job.json
+    expect 0 train job.json --data birds.csv -r run -q --epochs 1
+    grep -q '"workers": 1,' run/job.json
+    sed -i s/1e0/1.5/ job.json
+    expect 3 train job.json --data birds.csv -r other
+    stderr_has 'workers: expected an integer from 1 to 65536, got 1.5'
+}
+
 @test "accents are the same however a computer composes them" {
     birds >birds.csv
     expect 0 data show birds.csv --set "data.label=Länge (cm)" --json

@@ -30,7 +30,7 @@ open_set(const char *keys, struct err *err)
 {
     char *json =
         mem_printf("{\"type\": \"csv\", \"path\": \"t.csv\"%s%s}", keys,
-                   strstr(keys, "rules") ? "" : ", \"rules\": 4");
+                   strstr(keys, "rules") ? "" : ", \"rules\": 6");
     struct json_doc doc;
     struct dataset *d = NULL;
 

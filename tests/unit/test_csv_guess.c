@@ -13,6 +13,7 @@
 
 #define ROWS      120
 #define OLD_RULES ", \"rules\": 1"
+#define WITH_CASE ", \"rules\": 5"
 #define CELL      64
 
 typedef void cell_fn(char to[CELL], int row);
@@ -45,6 +46,9 @@ CELLS(day_first, "%02d/%02d/2021", 1 + i % 28, 1 + i % 12)
 CELLS(region, "%s", i % 3 == 0 ? "NA" : i % 3 == 1 ? "EU" : "AS")
 CELLS(answer, "%s", i % 3 == 0 ? "NA" : i % 3 == 1 ? "yes" : "no")
 CELLS(truth, "%s", i % 2 ? "True" : "False")
+CELLS(color, "%s", i % 2 ? "blue" : i % 4 ? "RED" : "red")
+CELLS(russian, "%s", i % 2 ? "нет" : i % 4 ? "ДА" : "Да")
+CELLS(element, "%s", i % 2 ? "Na" : i % 4 ? "Cl" : i % 8 ? "Fe" : "NA")
 CELLS(weight, "%d.%d", 1 + i % 3, 1 + i % 7)
 CELLS(thousands, "\"%d,%03d.5\"", 1 + i % 3, i % 7)
 CELLS(sentinel, "%s", i % 2 ? "-999.0" : i % 4 ? "1.5" : "2.5")
@@ -264,6 +268,29 @@ other_words(void)
 }
 
 static void
+letter_case(void)
+{
+    put_column("a", color);
+    is_str(describe(""),
+           "words, 2 classes; column \"a\": letter case does not matter, so "
+           "\"RED\" counts as \"red\"",
+           "one category, with a note");
+    is_str(read_other("", "a,z\nRED,1\n"), "red", "the first spelling");
+    is_str(describe(WITH_CASE), "words, 2 classes", "no note by earlier rules");
+    is_str(read_other(WITH_CASE, "a,z\nRED,1\n"), "RED", "which keep both");
+    is_str(read_other(WITH_CASE, "a,z\nred,1\n"), "red", "which keep both");
+    put_column("a", russian);
+    has(describe(", \"label\": \"a\""), "2 classes", "labels");
+    has(describe(", \"label\": \"a\""), "\"ДА\" counts as \"Да\"", "labels");
+    has(describe(", \"label\": \"a\"" WITH_CASE), "3 classes", "earlier rules");
+    is_str(read_other("", "a,z\nНЕТ,1\n"), "нет", "a spelling that is new");
+    has(read_other(WITH_CASE, "a,z\nНЕТ,1\n"), "not learned", "earlier rules");
+    put_column("a", element);
+    is_str(read_other("", "a,z\nNa,1\n"), "Na", "an element");
+    is_str(read_other("", "a,z\nNA,1\n"), "", "and no value");
+}
+
+static void
 other_numbers(void)
 {
     static const char doubt[] = "a thousand or a fraction?";
@@ -423,6 +450,7 @@ main(void)
     columns();
     labels();
     other_words();
+    letter_case();
     other_numbers();
     dates();
     headers();

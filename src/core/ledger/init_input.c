@@ -6,6 +6,7 @@
 #include "base/str.h"
 #include "core/job/job.h"
 #include "core/job/pretrained/timm.h"
+#include "data/sets/rules.h"
 #include "nn/tensors.h"
 
 #include <stdlib.h>
@@ -107,14 +108,16 @@ static void
 compare_tables(const json_t *now, const json_t *then, bool has_moved,
                const char *file, struct buf *to)
 {
+    const json_int_t rules = json_integer_value(json_object_get(then, "rules"));
+
     if ((has_moved ||
          compare_columns(json_object_get(now, "columns"),
                          json_object_get(then, "columns"), file, to)) &&
-        json_object_get(now, "rules") && !json_object_get(then, "rules"))
+        json_integer_value(json_object_get(now, "rules")) > rules)
         buf_addf(to,
                  "%s has read its table by earlier rules; see --set "
-                 "data.rules=1\n",
-                 file);
+                 "data.rules=%d\n",
+                 file, rules ? DATA_RULES_FIFTH : DATA_RULES_FIRST);
 }
 
 /* ---- arrays -------------------------------------------------------------- */

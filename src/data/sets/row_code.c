@@ -28,6 +28,7 @@ release_column(struct code_column *c)
 {
     mem_free(c->name);
     words_release(&c->words);
+    caseless_release(&c->caseless);
     alike_release(&c->alike);
 }
 
@@ -44,9 +45,19 @@ row_code_release(struct row_code *c)
     *c = (struct row_code){.n_columns = 0};
 }
 
+void
+row_code_ignore_case(struct row_code *c)
+{
+    c->ignores_case = c->label.caseless.is_on = true;
+    for (size_t i = 0; i < c->n_columns; i++)
+        c->column[i].caseless.is_on = true;
+}
+
 static int
 index_words(const struct row_code *c, struct code_column *to, struct err *err)
 {
+    if (caseless_index(&to->caseless, &to->words, err) != 0)
+        return -1;
     return c->has_old_rules ? 0 : alike_init(&to->alike, &to->words, err);
 }
 
@@ -129,9 +140,9 @@ row_code_why_not(const struct row_code *c, const struct code_column *column,
 
 /* Returns the index of the word in the cell, or a negative number. */
 static int
-find_word(const struct code_column *column, const struct table_cell *cell)
+find_word(struct code_column *column, const struct table_cell *cell)
 {
-    int word = words_find(&column->words, cell->s, cell->n);
+    int word = caseless_find(&column->caseless, &column->words, cell);
 
     return word >= 0 || value_is_absent(cell, false)
                ? word
@@ -233,8 +244,8 @@ row_code_class_name(const struct code_column *label, char decimal,
 }
 
 enum label_result
-row_code_label(const struct row_code *c, const struct table_cell *row,
-               int32_t *label, float *target)
+row_code_label(struct row_code *c, const struct table_cell *row, int32_t *label,
+               float *target)
 {
     const struct table_cell *cell = &row[c->label.at];
     char room[CLASS_CHARS];
@@ -403,11 +414,12 @@ write_column(const struct code_column *c, bool has_scale)
 static bool
 write_rules(const struct row_code *c, json_t *to)
 {
+    const enum data_rules rules =
+        c->ignores_case ? DATA_RULES_SIXTH : DATA_RULES_SECOND;
     char separator[2] = {c->separator, '\0'};
 
     return c->has_old_rules ||
-           (json_object_set_new(to, "rules", json_integer(DATA_RULES_SECOND)) ==
-                0 &&
+           (json_object_set_new(to, "rules", json_integer(rules)) == 0 &&
             (!c->separator ||
              json_object_set_new(to, "separator", json_string(separator)) ==
                  0) &&
@@ -527,6 +539,7 @@ row_code_read(struct row_code *c, const json_t *encoding, struct err *err)
     const char *charset =
         json_string_value(json_object_get(encoding, "charset"));
     const json_t *classes = json_object_get(encoding, "classes");
+    const json_t *rules = json_object_get(encoding, "rules");
     json_int_t width = json_integer_value(json_object_get(encoding, "width"));
 
     *c = (struct row_code){.n_columns = 0};
@@ -537,7 +550,7 @@ row_code_read(struct row_code *c, const json_t *encoding, struct err *err)
     c->n_table = (size_t)width;
     c->has_names = json_is_true(json_object_get(encoding, "header"));
     c->is_target = !classes;
-    c->has_old_rules = !json_object_get(encoding, "rules");
+    c->has_old_rules = !rules;
     c->separator = separator ? *separator : '\0';
     (void)str_printf(c->charset, sizeof c->charset, "%s",
                      charset ? charset : "");
@@ -548,10 +561,13 @@ row_code_read(struct row_code *c, const json_t *encoding, struct err *err)
         read_columns(c, json_object_get(encoding, "columns"), err) != 0 ||
         read_words(&c->missing, json_object_get(encoding, "missing"), err) !=
             0 ||
-        alike_init(&c->missing_alike, &c->missing, err) != 0 ||
-        row_code_finish(c, err) != 0) {
-        row_code_release(c);
-        return -1;
-    }
-    return 0;
+        alike_init(&c->missing_alike, &c->missing, err) != 0)
+        goto fail;
+    if (json_integer_value(rules) >= DATA_RULES_SIXTH)
+        row_code_ignore_case(c);
+    if (row_code_finish(c, err) == 0)
+        return 0;
+fail:
+    row_code_release(c);
+    return -1;
 }

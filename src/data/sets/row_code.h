@@ -8,6 +8,7 @@
 #include "base/json.h"
 #include "data/sets/rules.h"
 #include "data/table/alike.h"
+#include "data/table/caseless.h"
 #include "data/table/charset.h"
 #include "data/table/dialect.h"
 #include "data/table/value.h"
@@ -33,8 +34,9 @@ struct code_column {
     size_t place; /* in the table that it was made from */
     size_t at;    /* in the rows; NO_COLUMN: there is none (the label) */
     bool has_words;
-    struct words words; /* one number each: 1 where the row has it */
-    struct alike alike; /* finds them in other spellings */
+    struct words words;       /* one number each: 1 where the row has it */
+    struct caseless caseless; /* finds them in any letter case */
+    struct alike alike;       /* finds them as other programs spell them */
     /* For collecting the words: "NA" and the like are among them if the user
      * has said that the column has words.  Otherwise only `na` is, or none. */
     bool is_told;
@@ -65,6 +67,7 @@ struct row_code {
     bool has_names;     /* that table had them */
     size_t n_numbers;   /* of a sample */
     bool has_old_rules; /* see struct dialect */
+    bool ignores_case;  /* of words; see row_code_ignore_case */
     char separator;     /* of that table, if the user has named it */
     char charset[CHARSET_NAME_CHARS]; /* its encoding, likewise; else "" */
     bool has_thousands; /* that table had marks between thousands */
@@ -77,6 +80,8 @@ struct row_code {
 };
 
 void row_code_release(struct row_code *c);
+/* From now on, words of a column that differ only in letter case are one. */
+void row_code_ignore_case(struct row_code *c);
 /* Sets what follows from the columns and their words, such as n_numbers. */
 int row_code_finish(struct row_code *c, struct err *err);
 json_t *row_code_write(const struct row_code *c);
@@ -112,7 +117,7 @@ enum label_result {
     LABEL_BAD
 };
 /* Its class, or its standardized target. */
-enum label_result row_code_label(const struct row_code *c,
+enum label_result row_code_label(struct row_code *c,
                                  const struct table_cell *row, int32_t *label,
                                  float *target);
 /* How a class is called that is a whole number: 1, 1.0 and 1,0 are one. */

@@ -13,7 +13,8 @@ enum data_rules {
     DATA_RULES_THIRD,
     DATA_RULES_FOURTH,
     DATA_RULES_FIFTH,
-    DATA_RULES_NEWEST = DATA_RULES_FIFTH
+    DATA_RULES_SIXTH,
+    DATA_RULES_NEWEST = DATA_RULES_SIXTH
 };
 
 /* Reads the key from the "data" of a job or from an encoding. */

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 libebsp_a_SOURCES += \
 	src/data/table/alike.c src/data/table/alike.h \
+	src/data/table/caseless.c src/data/table/caseless.h \
 	src/data/table/cell.c src/data/table/cell.h \
 	src/data/table/charset.c src/data/table/charset.h \
 	src/data/table/date.c src/data/table/date.h \

@@ -117,6 +117,7 @@ parse(struct csv_keys *k, const struct jcur *data, struct err *err)
         data_rules_read(data, &rules, err) != 0)
         return -1;
     k->dialect.has_old_rules = rules == DATA_RULES_FIRST;
+    k->ignores_case = rules >= DATA_RULES_SIXTH;
     k->has_label = jcur_has(data, "label");
     if (decimal >= 0)
         k->dialect.decimal = *decimals[decimal];
@@ -225,6 +226,8 @@ look(struct csv *c, struct dataset *d, const struct jcur *data,
                  "names the columns: --set data.header=true",
                  c->keys.dialect.n_lines + 1);
     result = columns_find(code, r.sheet, source, data, &report, err);
+    if (result == 0 && c->keys.ignores_case)
+        row_code_ignore_case(code);
     if (result == 0)
         result = describe(r.sheet, d->found, err);
     if (sheet_get_charset(r.sheet)->is == CHARSET_WINDOWS)
@@ -246,6 +249,26 @@ find_files(struct csv *c, struct dataset *d, const struct data_request *r,
     return c->test_source
                ? 0
                : data_missing(r, "test_path", c->keys.test_path, err);
+}
+
+static void
+warn_of_case(struct csv *c, const char *column, const struct caseless *index)
+{
+    char text[CASELESS_NOTE_CHARS];
+
+    if (caseless_tell(index, text))
+        csv_warn(&c->warnings, WARNING_CASE, "column \"%s\": %s", column, text);
+}
+
+static void
+warn_of_spellings(struct csv *c)
+{
+    const struct row_code *code = &c->code;
+
+    warn_of_case(c, code->label.name, &code->label.caseless);
+    for (size_t i = 0; i < code->n_columns; i++)
+        warn_of_case(c, code->column[i].name, &code->column[i].caseless);
+    warn_of_case(c, c->keys.groups, &c->caseless_groups);
 }
 
 static void
@@ -340,6 +363,7 @@ make(struct csv *c, struct dataset *d, const struct data_request *r,
     set_shape(d, &c->code);
     if (csv_make_samples(c, d, err) != 0)
         return -1;
+    warn_of_spellings(c);
     tell(d, c, note);
     d->encoding = row_code_write(&c->code);
     if (!d->encoding)
@@ -367,6 +391,7 @@ open_table(struct dataset *d, const struct data_request *r, struct err *err)
     mem_free(c.scale);
     mem_free(c.class);
     words_release(&c.groups);
+    caseless_release(&c.caseless_groups);
     buf_release(&note);
     return result;
 }

@@ -61,7 +61,7 @@ fill_group(struct filling *f, const struct table_cell *c, int32_t *to,
 {
     char shown[STR_SHOWN];
 
-    *to = words_add(&f->c->groups, c->s, c->n, err);
+    *to = caseless_add(&f->c->caseless_groups, &f->c->groups, c, err);
     if (*to >= DATA_MAX_GROUPS)
         return err_set(err, ERR_CONFIG,
                        "%s:%u: column \"%s\" has more than %d groups",
@@ -192,6 +192,7 @@ csv_make_samples(struct csv *c, struct dataset *d, struct err *err)
     struct filling train = {
         .c = c, .source = d->source, .to = to, .is_other = d->is_other};
 
+    c->caseless_groups.is_on = c->code.ignores_case;
     if (c->test_source) {
         if (fill(&test, err) != 0)
             return -1;

@@ -19,6 +19,7 @@ struct csv_keys {
     double test;
     int64_t seed;
     bool has_label;         /* the user says which column it is */
+    bool ignores_case;      /* of words and groups */
     struct dialect dialect; /* what the user says */
 };
 
@@ -66,6 +67,7 @@ struct csv {
     struct csv_class *class;
     size_t class_cap;
     struct words groups;
+    struct caseless caseless_groups;
     size_t n[2], limit[2]; /* samples for training, for testing */
     size_t n_unlabeled;
     char unlabeled[CELL_SHOWN]; /* a word that one of them has instead, or "" */

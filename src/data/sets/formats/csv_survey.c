@@ -99,7 +99,7 @@ add_word(const struct csv *c, struct code_column *to,
 {
     char shown[STR_SHOWN], option[OPTION_CHARS];
 
-    if (words_add(&to->words, cell->s, cell->n, err) < 0)
+    if (caseless_add(&to->caseless, &to->words, cell, err) < 0)
         return -1;
     if (to->words.n <= max)
         return 0;
@@ -166,8 +166,9 @@ survey_label(struct csv *c, const struct table_cell *row, uint32_t line,
     const struct table_cell *cell = &row[label->at];
     char room[CLASS_CHARS];
     struct table_cell name;
-    int id =
-        label->has_words ? words_find(&label->words, cell->s, cell->n) : -1;
+    int id = label->has_words
+                 ? caseless_find(&label->caseless, &label->words, cell)
+                 : -1;
 
     *split = -1;
     if (id >= 0)

@@ -15,6 +15,7 @@ enum warning_kind {
     WARNING_ONE_VALUE,
     WARNING_CONSTANT,
     WARNING_UNKNOWN,
+    WARNING_CASE,
     WARNING_KINDS
 };
 

@@ -476,7 +476,7 @@ read_by_table(struct photo_walk *r, const char *path, const char *table,
     *r = (struct photo_walk){.f = r->f, .root = r->root, .rules = r->rules};
     if (photo_walk(r, path, NULL, err) != 0)
         return -1;
-    return photo_labels_read(r->f, table, label, err);
+    return photo_labels_read(r->f, table, label, r->rules, err);
 }
 
 /* Photos for validation are for testing where no others are. Otherwise they

@@ -9,6 +9,7 @@
 #include "data/sets/archive.h"
 #include "data/sets/formats/photo_folder.h"
 #include "data/sets/kind.h"
+#include "data/table/caseless.h"
 #include "data/table/sheet.h"
 #include "data/table/words.h"
 
@@ -29,8 +30,9 @@ struct labels {
     struct sheet *sheet;
     size_t n_columns, photo, label; /* columns */
     struct words classes;
-    size_t n_absent;        /* rows whose photo is not there */
-    char absent[STR_SHOWN]; /* the first of these photos */
+    struct caseless caseless; /* finds them */
+    size_t n_absent;          /* rows whose photo is not there */
+    char absent[STR_SHOWN];   /* the first of these photos */
 };
 
 /* ---- finding the table --------------------------------------------------- */
@@ -340,7 +342,9 @@ take_row(struct labels *l, const struct table_cell *row, uint32_t line,
     if (file == NO_FILE || row[l->label].n == 0)
         return 0;
     name = copy_cell(&row[l->label], err);
-    class = name ? words_add(&l->classes, name, strlen(name), err) : -1;
+    class = name ? caseless_add(&l->caseless, &l->classes,
+                                &(struct table_cell){name, strlen(name)}, err)
+                 : -1;
     mem_free(name);
     if (class < 0)
         return -1;
@@ -421,20 +425,25 @@ give_classes(const struct labels *l, struct err *err)
 
 int
 photo_labels_read(struct photo_folder *f, const char *table, const char *label,
-                  struct err *err)
+                  enum data_rules rules, struct err *err)
 {
-    struct labels l = {.f = f, .table = table};
+    struct labels l = {
+        .f = f, .table = table, .caseless.is_on = rules >= DATA_RULES_SIXTH};
+    char note[CASELESS_NOTE_CHARS];
     int r = -1;
 
     if (index_photos(&l, err) == 0 && choose_photo_column(&l, err) == 0 &&
         take_rows(&l, label, err) == 0) {
         drop_unlabelled(&l);
+        if (caseless_tell(&l.caseless, note))
+            photo_folder_note(f, "%s", note);
         r = give_classes(&l, err);
     }
     sheet_close(l.sheet);
     input_close(l.in);
     words_release(&l.names);
     words_release(&l.classes);
+    caseless_release(&l.caseless);
     mem_free(l.file);
     return r;
 }

@@ -4,6 +4,8 @@
 #ifndef EBSP_DATA_SETS_FORMATS_PHOTO_LABELS_H
 #define EBSP_DATA_SETS_FORMATS_PHOTO_LABELS_H
 
+#include "data/sets/rules.h"
+
 struct err;
 struct photo_folder;
 
@@ -14,6 +16,7 @@ int photo_labels_find(char **table, const char *folder, struct err *err);
  * Photos without a class are dropped, with a note. `label` names the column of
  * the classes; NULL: it is found out. */
 int photo_labels_read(struct photo_folder *f, const char *table,
-                      const char *label, struct err *err);
+                      const char *label, enum data_rules rules,
+                      struct err *err);
 
 #endif
