@@ -126,11 +126,9 @@ counts() {
     [ ! -e model ]
     expect 3 run --resume run -p bsp
     stderr_has "has divided them"
-    SUMS=1 RATE=0.5 GAMMA=0.1 expect 0 run --resume run -n 2
-    stderr_has "new settings are not used: the checkpoint has lr=0.01 in place of 0.5"
-    stderr_has "gamma=0.7 in place of 0.1"
+    SUMS=1 GAMMA=0.1 expect 0 run --resume run -n 2
+    stderr_has "new settings are not used: the checkpoint has gamma=0.7 in place of 0.1"
     stderr_has "the total of an epoch from ebsp.sum is too small"
-    stderr_has 'param_groups[0]["lr"] = x'
     json_true run/summary.json '.samples == 360'
     counts 360 0
     equals_alone

@@ -54,6 +54,34 @@ work_of() { sed -n 's/.*work: //p' "$1" | head -n 1; }
 }
 
 # bats test_tags=extra
+@test "a resumed script goes on with its new rate, at its place in the schedule" {
+    need_newest_python
+    cat >rate.py <<'END'
+import sys, torch
+model = torch.nn.Linear(1, 1)
+opt = torch.optim.SGD(model.parameters(), float(sys.argv[1]))
+schedule = torch.optim.lr_scheduler.StepLR(opt, 1, 0.5)
+for epoch in range(4):
+    for x in torch.utils.data.DataLoader(torch.ones(32, 1), 8):
+        before = model.bias.item()
+        opt.zero_grad()
+        model(x).mean().backward()
+        opt.step()
+    schedule.step()
+print("moved by", round(before - model.bias.item(), 4))
+END
+    hold 6
+    bg log ebsp run -r run -n 2 -p "$restless" -- "$python" rate.py 0.8
+    run=$!
+    held 0 1
+    interrupt
+    expect 0 run --resume run -- "$python" rate.py 0.08
+    stdout_has 'moved by 0.01'
+    stdout_has 'because the settings have changed at a resume'
+    stderr_has 'it goes on with lr=0.08 in place of 0.8'
+}
+
+# bats test_tags=extra
 @test "a replay calls a closure as often as L-BFGS has" {
     begin_at 18 closure
     interrupt

@@ -193,8 +193,9 @@ class _Replica:
         return [Gap(what, False)
                 for what in self._outlines.compare(self.keep, Kinds(), state)]
 
-    def compare_settings(self, state: Any) -> None:
+    def revise_settings(self, state: Any) -> tuple[str, str]:
         """The settings are the script's."""
+        return "", ""
 
     def get_rates(self) -> list[Any]:
         return []

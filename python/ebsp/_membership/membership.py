@@ -222,7 +222,7 @@ class Membership:
 
     def _load(self, state: dict[str, Any], may_keep_rates: bool,
               is_early: bool) -> None:
-        self._compare_settings(state)
+        self._revise_settings(state)
         with self._loading():
             self._replica.take_values(self._values)
             self._replica.load(state["replica"], may_keep_rates, is_early)
@@ -330,12 +330,18 @@ class Membership:
         for listener in self._listeners:
             listener.on_load(state, has_members)
 
-    def _compare_settings(self, state: dict[str, Any]) -> None:
+    def _revise_settings(self, state: dict[str, Any]) -> None:
         """A resumed run may have a new command."""
-        if self.is_resumed and (
-                details := self._replica.compare_settings(state["replica"])):
+        if not self.is_resumed:
+            return
+        used, unused = self._replica.revise_settings(state["replica"])
+        if used:
+            self._group.differ("the settings have changed at a resume",
+                               f"it goes on with {used}")
+        if unused:
             self._group.differ("the script's new settings are not used",
-                               details)
+                               f"the checkpoint has {unused}; change such a "
+                               "setting inside the loop, or start a new run")
 
     def enter_again(self) -> None:
         """All members have opened the run anew, with further parameters. These

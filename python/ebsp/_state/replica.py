@@ -95,8 +95,9 @@ class Replica(Protocol):
         """Whether an optimizer inside a joined one has stepped. SAM's
         second_step does that without a step that counts."""
 
-    def compare_settings(self, state: Any) -> str | None:
-        """The settings of this script that `load` will override, if any."""
+    def revise_settings(self, state: Any) -> tuple[str, str]:
+        """Notes in a checkpoint's state that `load` is to keep the new settings
+        of this script. Names these, and those that it will still override."""
 
     def get_rates(self) -> list[Any]: ...
     def set_rates(self, rates: list[Any]) -> None: ...

@@ -8,7 +8,7 @@
     constants.py  the part of it that every worker loads itself
     checksums.py  tells whether these have changed, or differ
     wrappers.py   optimizers that have others inside
-    settings.py   those of the script that a checkpoint overrides
+    settings.py   those in which a resumed script departs from the run
     untrained.py  the tensors that the script changes without a gradient
     rollback.py   takes back what a further pass changes in the script
     kinds.py      generators and copies of the model in keep=

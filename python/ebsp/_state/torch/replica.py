@@ -286,7 +286,8 @@ class Replica:
              is_early: bool = False) -> None:
         rates = self.get_rates()
         self.steps, self.seed = list(state["steps"]), state.get("seed", 0)
-        self._run_settings = _get_settings(state)
+        old = _get_settings(state)
+        self._run_settings = state.get("revised", old)
         self._load_tensors(state)
         states = States(self._tensors.whole, self._tensors.trained,
                         knows_gaps="gaps" in state)
@@ -300,6 +301,8 @@ class Replica:
         self._load_optimizers(states, state["optimizers"], later)
         helpers = list(self._find_helpers(0)) if state["helpers"] else []
         has_schedulers = any(hasattr(x, "optimizer") for x in helpers)
+        revision = settings.Revision(list(zip(self._run_settings, old)),
+                                     list(filter(self._is_scheduler, helpers)))
         for name, stored in state["helpers"]:
             # If the script creates it later, the state is loaded again then.
             for x in [x for x in helpers if type(x).__name__ == name][:1]:
@@ -308,6 +311,8 @@ class Replica:
                     states.load(x, stored)
                 if isinstance(x, ReduceLROnPlateau):
                     self._loaded_epochs[x] = vars(x)["last_epoch"]
+        if not self._later:
+            revision.apply(self.optimizers)
         self._rescale_gradients(state)
         if may_keep_rates and not has_schedulers:
             self.set_rates(rates)
@@ -330,13 +335,21 @@ class Replica:
         return [*(Gap(f'"{x}"', own.get(x) in trained) for x in sorted(names)),
                 *(Gap(what, False) for what in others)]
 
-    def compare_settings(self, state: Any) -> str | None:
-        pairs = list(zip(self._own_settings, _get_settings(state)))
+    def revise_settings(self, state: Any) -> tuple[str, str]:
+        """The settings are no choice of a script that has loaded a trained
+        optimizer. They cannot be matched with those of an older checkpoint,
+        or of optimizers that were created later."""
+        new = old = _get_settings(state)
+        if "settings" in state and not (self.is_trained or state.get("later")
+                                        or len(old) != len(self._own_settings)):
+            new = state["revised"] = list(
+                map(settings.revise, self._own_settings, old))
+        unused = list(zip(self._own_settings, new))
         helpers = self._describe_helpers() if state["helpers"] else []
         for kind in dict(helpers):
-            pairs += zip(settings.read_schedulers(helpers, kind),
-                         settings.read_schedulers(state["helpers"], kind))
-        return settings.compare(pairs)
+            unused += zip(settings.read_schedulers(helpers, kind),
+                          settings.read_schedulers(state["helpers"], kind))
+        return settings.describe(list(zip(old, new))), settings.describe(unused)
 
     def _load_optimizers(self, states: States, stored: list[Any],
                          later: dict[int, str]) -> None:
@@ -412,7 +425,5 @@ class Replica:
     def set_rates(self, rates: list[Any]) -> None:
         groups = [x for opt in self.optimizers for x in opt.param_groups]
         for group, rate in zip(groups, rates):
-            if isinstance(group.get("lr"), Tensor):
-                group["lr"].fill_(rate)
-            elif rate is not None:
-                group["lr"] = rate
+            if rate is not None:
+                settings.write(group, "lr", rate)
