@@ -185,7 +185,9 @@ print("end", me, file=log)'
 
 # bats test_tags=versions
 @test "an exit with a status inside an epoch leaves out no step" {
-    script '' 'if ebsp.steps() == 6 and os.path.exists("fail"): sys.exit(1)' \
+    script 'def fail():
+    if hasattr(sys, "monitoring"): raise SystemExit(1)
+    sys.exit(1)' 'if ebsp.steps() == 6 and os.path.exists("fail"): fail()' \
         '' 'print("weight", round(w[0]))'
     touch fail
     trains 8 --max-restarts 0 --set checkpoint_every=1
@@ -196,7 +198,8 @@ print("end", me, file=log)'
 
 # bats test_tags=extra
 @test "a status that only the agent sees fails the run, too" {
-    script '' 'if ebsp.steps() == 6 and os.path.exists("fail"): raise SystemExit(1)' '' ''
+    script 'import atexit; os.path.exists("fail") and atexit.register(os._exit, 1)' \
+        'if ebsp.steps() == 6 and os.path.exists("fail"): sys.exit()' '' ''
     touch fail
     trains 1
     [ "$(saved_weight)" = 6 ]

@@ -40,7 +40,9 @@ def test_a_lost_run_takes_one_line_and_hides_no_other_error() -> None:
     ("from sys import exit; main(); exit(3)", 3, "SystemExit"),
     ("main(); quit(code=3)", 3, "SystemExit"),
     ("main()\ntry: sys.exit(3)\nfinally: pass", 3, "SystemExit"),
-    ("main(); raise SystemExit(3)", 3, "NoneType"),  # only the agent sees it
+    ("raise SystemExit(main())", 3,  # before 3.12 only the agent sees it
+     "SystemExit" if hasattr(sys, "monitoring") else "NoneType"),
+    ("raise SystemExit(main() - 3)", 0, "NoneType"),
     ("main(); import _ebsp_of_run._process; exit(2)", 2, "SystemExit"),
     ("try: main() / 0\nexcept Exception: sys.exit(1)", 1, "ZeroDivisionError"),
     ("try: main() / 0\nexcept Exception: sys.exit()", 0, "NoneType"),

@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """The exit of the process: whether it fails and why, and its open files.
 
-Python tells no function of atexit the status. The wrappers here see that of
-sys.exit. Any other, as of `raise SystemExit(1)`, only the agent gets, and it
-then makes the run fail.
+Python tells no function of atexit the status. From 3.12 on it shows the
+exception that leaves the script's last frame. Before that, wrappers see the
+status of sys.exit. Any other, as of `raise SystemExit(1)`, only the agent gets,
+and it then makes the run fail.
 """
 from __future__ import annotations
 
@@ -20,8 +21,23 @@ from typing import Any, Callable
 from .._error import Lost
 from .._patch import python
 
+_TOOL = 3  # of sys.monitoring; _output/tracing.py takes the other spare one
+
 _failing_exit: SystemExit | None = None
 _n_exits = 0  # calls, of which the script may have caught all
+
+
+def _is_failure(code: object) -> bool:
+    """Python prints a code that is no integer, and ends with status 1."""
+    return bool(code % 256) if isinstance(code, int) else code is not None
+
+
+def _note_unwinding(code: object, offset: int, error: BaseException) -> None:
+    global _failing_exit
+    if (isinstance(error, SystemExit) and not sys._getframe(1).f_back
+            and threading.current_thread() is threading.main_thread()
+            and _is_failure(error.code)):
+        _failing_exit = error
 
 
 class _Witness:
@@ -47,11 +63,10 @@ def _describe_exit(code: object) -> SystemExit:
 
 
 def _watch_exit(own: Callable[..., object], code: object = None) -> None:
-    """Python prints a code that is no integer, and ends with status 1."""
     global _n_exits
     if threading.current_thread() is threading.main_thread():
         _n_exits += 1
-        if code % 256 if isinstance(code, int) else code is not None:
+        if _is_failure(code):
             _ = _Witness(_describe_exit(code))
     own(code)
 
@@ -68,6 +83,12 @@ def _show(own: Callable[..., object], kind: type, error: BaseException,
 
 def watch() -> None:
     sys.excepthook = functools.partial(_show, sys.excepthook)
+    api = getattr(sys, "monitoring", None)
+    if api and api.get_tool(_TOOL) is None:
+        api.use_tool_id(_TOOL, "ebsp exit")
+        api.register_callback(_TOOL, api.events.PY_UNWIND, _note_unwinding)
+        api.set_events(_TOOL, api.events.PY_UNWIND)
+        return
     for module, name in (sys, "exit"), (builtins, "exit"), (builtins, "quit"):
         if hasattr(module, name):
             python.wrap_builtin(module, name, _watch_exit)
