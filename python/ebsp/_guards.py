@@ -28,3 +28,4 @@ def watch_files() -> None:
     could not pickle one that it has stored between two wrappings."""
     if is_on("_output"):
         load("_output", "results.start").view.wrap(("io", "os", "shutil"))
+        load("_output", "logs").watch()

@@ -427,6 +427,27 @@ END
     cmp open.csv closed.csv
 }
 
+@test "a resumed script keeps a copy of each log that it replaces, and of no other file" {
+    cat >logs.py <<'END'
+import pathlib, sys, numpy as np, ebsp
+pathlib.Path("settings").write_text("the same each time")
+early = open("early", "w")
+batches = ebsp.join({"w": np.zeros(1)}, 8, batch=4)
+late = open("late", "w")
+for epoch in range(ebsp.epoch(), int(sys.argv[1])):
+    for i in batches:
+        ebsp.step()
+    print(epoch, file=early)
+    print(epoch, file=late)
+END
+    expect 0 run -r run -n 1 -p balance -- "$python" logs.py 2
+    expect 0 run --resume run -- "$python" logs.py 4
+    stderr_has 'replaces a log from before a restart, which is kept as "early.earlier-'
+    [ "$(cat early.earlier-* early | xargs)" = '0 1 2 3' ]
+    [ "$(cat late.earlier-* late | xargs)" = '0 1 2 3' ]
+    run -1 compgen -G 'settings.*'
+}
+
 # Ends best.py, which has `batches` and `save`, with a loop, and runs it twice.
 dealt_resume_keeps_best() {
     cat >>best.py <<'END'

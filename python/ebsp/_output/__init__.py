@@ -10,6 +10,7 @@ The engine does not import this folder, and --no-protect-files switches it off.
     overtime.py   ends a script that only repeats the lead's last lines
     files.py      real files that several workers write
     earlier.py    copies of the models that another process has saved
+    logs.py       copies of the logs that a restarted script replaces
     outputs.py    the files that a process has opened for writing
     claims.py     which files the living workers of this machine write
     trackers.py   which worker opens the trackers

@@ -19,7 +19,7 @@ from .outputs import make_hidden_folder
 
 # The first bytes of what torch.save, pickle, NumPy and safetensors write.
 _SIGNATURE = re.compile(rb"PK\x03\x04|\x80|\x93NUM|.{4}\0{4}\{", re.DOTALL)
-_SIGNATURE_BYTES = 9
+_HEAD_BYTES = 256
 CACHES = ("/.cache/", "/.triton/", "/torchinductor_", "/__pycache__/",
           "/ebsp-scratch-", "/ebsp-found/")  # these hold no results
 _REMOVALS = "os.remove", "shutil.rmtree"  # events of sys.audit
@@ -100,8 +100,8 @@ class EarlierModels:
         self._replaced.add(path)
         try:
             self._is_copying = True
-            copy = _copy(path, top, range(self._first_ns, self._end_ns),
-                         only_models=not self._is_misled)
+            copy = copy_file(path, top, range(self._first_ns, self._end_ns),
+                             None if self._is_misled else _SIGNATURE.match)
         finally:
             self._is_copying = False
         if copy and not self._has_warned:
@@ -113,18 +113,18 @@ class EarlierModels:
                        f"best model, {self._advice}")
 
 
-def _copy(path: str, top: str, times_ns: range,
-          only_models: bool) -> str | None:
+def copy_file(path: str, top: str, times_ns: range,
+              is_wanted: Callable[[bytes], object] | None) -> str | None:
     """`top` is the file or a folder above it, and gets a new name, which this
     returns. That has its time, so all workers choose the same one, and no
-    later copy replaces it."""
+    later copy replaces it. `is_wanted` judges the file by its first bytes."""
     if not os.path.isfile(path):
         return None
     # Another worker may replace the file at any moment, but not the open one.
     with contextlib.suppress(OSError), open(path, "rb") as old:
         status = os.fstat(old.fileno())
-        if status.st_mtime_ns not in times_ns or only_models and not (
-                _SIGNATURE.match(old.read(_SIGNATURE_BYTES))):
+        if status.st_mtime_ns not in times_ns or is_wanted and not (
+                is_wanted(old.read(_HEAD_BYTES))):
             return None
         changed = status.st_mtime if top == path else os.stat(top).st_mtime
         new_top = top + time.strftime(".earlier-%Y%m%d-%H%M%S",
@@ -137,6 +137,8 @@ def _copy(path: str, top: str, times_ns: range,
                     os.fchmod(copy.fileno(), status.st_mode & 0o777)
                     old.seek(0)
                     shutil.copyfileobj(old, copy)
-                os.replace(copy.name, name)
+                # A worker that was quicker may have emptied the file by now.
+                if not os.path.exists(name):
+                    os.replace(copy.name, name)
         return new_top
     return None

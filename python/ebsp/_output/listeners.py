@@ -10,7 +10,7 @@ from .._error import exit_now
 from .._group.events import Epoch, Listener
 from .._lockstep.run import LockstepRun
 from .._patch import names
-from . import audit, tracing
+from . import audit, logs, tracing
 from .files import Files
 from .following import Following
 from .loop_end import LoopEnd
@@ -45,6 +45,7 @@ class Protection(Listener):
         self.following.watch()
 
     def on_epoch(self, what: Epoch) -> None:
+        logs.settle(self._run.group.warn)
         self.following.note_epoch(what)
         self._loop_end.note_epoch(what)
 
