@@ -82,6 +82,15 @@ END
 }
 
 # bats test_tags=extra
+@test "a data set with a generator of its own gives the same samples, also after a resume" {
+    loops=own_generator.py begin_at 14 generated
+    interrupt
+    resume
+    ends_as_alone
+    [ "$(samples_of 1)" -gt 0 ]
+}
+
+# bats test_tags=extra
 @test "a replay calls a closure as often as L-BFGS has" {
     begin_at 18 closure
     interrupt

@@ -4,7 +4,8 @@ trains: all of it, or a *cached batch*, which is an earlier one.
 
 A cached batch must never reach a pass that counts. So the loop gets one only
 if each turn takes its own mini-batches from one loader, and does not store
-them. In any other loop every worker loads everything.
+them. In any other loop every worker loads everything, and so it does if a load
+changes what the later ones give.
 """
 from __future__ import annotations
 
@@ -13,9 +14,10 @@ from typing import Any
 
 import torch
 
+from .._data.torch.survey import depends_on_past
 from .loading import Loading
 from .loop import Loop, Role
-from .readings import Drawn, Reading
+from .readings import Drawn, Reading, unwatched
 from .storing import Storing
 from .template import Template, keep
 
@@ -31,6 +33,8 @@ class Samples(abc.ABC):
         self._newest: Template | None = None  # until its backward pass
         self.loading = Loading()
         self._has_cached = False  # as the last mini-batch
+        self._tested: object = None  # the data set of the next line
+        self._depends_on_past = False
 
     @property
     def has_loader(self) -> bool:
@@ -75,7 +79,21 @@ class Samples(abc.ABC):
     def _may_use_cached(self, drawn: Drawn) -> bool:
         """A script may count the samples of a short last mini-batch."""
         return bool(self._template and self._storing.is_ruled_out
-                    and not drawn.is_short and self._wants_cached(drawn))
+                    and not drawn.is_short and self._wants_cached(drawn)
+                    and not self._needs_all_loads(drawn))
+
+    def _needs_all_loads(self, drawn: Drawn) -> bool:
+        """The processes of a loader have copies of the data set, whose past
+        ends with them."""
+        loader = drawn.reading.loader
+        if loader.num_workers or not drawn.rows:
+            return False
+        if loader.dataset is not self._tested:
+            with unwatched():
+                self._depends_on_past = depends_on_past(
+                    drawn.reading.make_source().load_one, drawn.rows)
+            self._tested = loader.dataset
+        return self._depends_on_past
 
     def _give(self, drawn: Drawn) -> Any:
         if self._has_cached:

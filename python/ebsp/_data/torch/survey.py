@@ -250,6 +250,24 @@ def survey(in_fork: Callable[[], Experiment],
     return found or attempt(here) or Collation()
 
 
+def depends_on_past(load: Function, keys: list[Any]) -> bool:
+    """Whether a mini-batch changes when it is loaded again with the same seed,
+    as it does if the data set has a position or a generator of its own. False
+    if a forked process cannot load it."""
+    def load_seeded() -> Any:
+        TorchGenerators(devices=()).seed_each(0)
+        return load(keys)
+
+    def compare() -> bool:
+        first = load_seeded()
+        return not all(is_same(first, load_seeded())
+                       for _ in range(0, PROBES, len(keys)))
+
+    with contextlib.suppress(Exception):
+        return bool(call_in_fork(compare))
+    return False
+
+
 def survey_samples(collate: Function, samples: Sequence[Any]) -> Collation:
     make = functools.partial(Experiment, collate, collate, samples)
     return survey(make, make)
