@@ -67,7 +67,7 @@ zlib[.]h                         src/(data/sets/|core/rundir/events_block[.]c)
 png[.]h                          src/data/image/png[.]c
 webp/.*                          src/data/image/webp[.]c
 (xxhash|xxh_x86dispatch)[.]h     src/net/wire/
-uni(case|ctype|norm|str)[.]h     src/(base/(compose|str_show|text)|data/text/(pipeline/(normalizers|pattern|split)|utf8))[.]c
+uni(case|ctype|norm|str)[.]h     src/(base/(compose|str_show|text)|data/table/caseless|data/text/(pipeline/(normalizers|pattern|split)|utf8))[.]c
 pcre2[.]h                        src/data/text/pipeline/pattern[.]c
 uchardet[.]h                     src/data/table/charset[.]c
 dlfcn[.]h                        src/(core/policy/|data/fetch/libcurl[.]c)

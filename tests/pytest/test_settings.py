@@ -94,6 +94,9 @@ def test_a_new_rate_follows_the_schedule_also_after_another_resume(schedule):
     second, third = make(schedule, 0.03), make(schedule, 0.03)
     used, unused = resume(first, second)
     assert "lr=" in used and not unused
+    if hasattr(alone.scheduler, "get_last_lr"):
+        assert second.scheduler.get_last_lr() == pytest.approx(
+            alone.scheduler.get_last_lr())
     assert resume(second, third) == ("", "")
     expected = pytest.approx(train(alone), rel=1e-12)
     assert train(second) == expected

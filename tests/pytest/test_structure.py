@@ -113,7 +113,8 @@ INSIDES = {
     "getline getsource getsourcelines": [],
     "getlines": ["_output/extent.py", "_script.py"],
     "f_locals": ["_output/tracing.py", "_patch/python.py"],
-    "settrace setprofile f_trace monitoring": ["_output/tracing.py"]}
+    "settrace setprofile f_trace": ["_output/tracing.py"],
+    "monitoring": ["_client/exits.py", "_output/tracing.py"]}
 
 
 def find(kinds, modules=MODULES):

@@ -3,8 +3,8 @@
 
 Python tells no function of atexit the status. From 3.12 on it shows the
 exception that leaves the script's last frame. Before that, wrappers see the
-status of sys.exit. Any other, as of `raise SystemExit(1)`, only the agent gets,
-and it then makes the run fail.
+status of sys.exit. Any other, as of `raise SystemExit(1)`, only the agent
+gets, and it then makes the run fail.
 """
 from __future__ import annotations
 
@@ -83,8 +83,8 @@ def _show(own: Callable[..., object], kind: type, error: BaseException,
 
 def watch() -> None:
     sys.excepthook = functools.partial(_show, sys.excepthook)
-    api = getattr(sys, "monitoring", None)
-    if api and api.get_tool(_TOOL) is None:
+    if sys.version_info >= (3, 12) and not sys.monitoring.get_tool(_TOOL):
+        api = sys.monitoring
         api.use_tool_id(_TOOL, "ebsp exit")
         api.register_callback(_TOOL, api.events.PY_UNWIND, _note_unwinding)
         api.set_events(_TOOL, api.events.PY_UNWIND)

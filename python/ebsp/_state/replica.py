@@ -96,8 +96,8 @@ class Replica(Protocol):
         second_step does that without a step that counts."""
 
     def revise_settings(self, state: Any) -> tuple[str, str]:
-        """Notes in a checkpoint's state that `load` is to keep the new settings
-        of this script. Names these, and those that it will still override."""
+        """Notes in a checkpoint's state that `load` is to keep the script's
+        new settings. Names these, and those that it will still override."""
 
     def get_rates(self) -> list[Any]: ...
     def set_rates(self, rates: list[Any]) -> None: ...

@@ -340,8 +340,8 @@ class Replica:
         optimizer. They cannot be matched with those of an older checkpoint,
         or of optimizers that were created later."""
         new = old = _get_settings(state)
-        if "settings" in state and not (self.is_trained or state.get("later")
-                                        or len(old) != len(self._own_settings)):
+        if ("settings" in state and len(old) == len(self._own_settings)
+                and not (self.is_trained or state.get("later"))):
             new = state["revised"] = list(
                 map(settings.revise, self._own_settings, old))
         unused = list(zip(self._own_settings, new))
@@ -349,7 +349,8 @@ class Replica:
         for kind in dict(helpers):
             unused += zip(settings.read_schedulers(helpers, kind),
                           settings.read_schedulers(state["helpers"], kind))
-        return settings.describe(list(zip(old, new))), settings.describe(unused)
+        used = list(zip(old, new))
+        return settings.describe(used), settings.describe(unused)
 
     def _load_optimizers(self, states: States, stored: list[Any],
                          later: dict[int, str]) -> None:

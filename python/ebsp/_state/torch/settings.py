@@ -7,6 +7,7 @@ the checkpoint, unless it gives a state or a schedule its shape.
 """
 from __future__ import annotations
 
+import contextlib
 import math
 from typing import Any, Dict, Iterator
 
@@ -126,8 +127,8 @@ class Revision:
             loaded = vars(scheduler)
             loaded.update({key: x for key, x in before.items()
                            if self._is_moved(x, loaded.get(key))})
-            if "_last_lr" in loaded:
-                loaded["_last_lr"] = [
+            with contextlib.suppress(AttributeError, TypeError):  # it has none
+                scheduler.get_last_lr()[:] = [
                     x["lr"] for x in scheduler.optimizer.param_groups]
 
     def _is_moved(self, own: Any, loaded: Any) -> bool:
@@ -137,7 +138,8 @@ class Revision:
         return any(_are_close(list(pair), move)
                    for pair in pairs for move in self._moves)
 
-    def _move_rate(self, group: dict[str, Any], new: float, old: float) -> None:
+    def _move_rate(self, group: dict[str, Any], new: float,
+                   old: float) -> None:
         """The rate stays as far down its schedule as it has come. A script
         without a scheduler may begin at just that rate."""
         rate, floor = float(group["lr"]), self._find_floor(group)
