@@ -248,6 +248,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_output/files.py \
 	python/ebsp/_output/following.py \
 	python/ebsp/_output/listeners.py \
+	python/ebsp/_output/logs.py \
 	python/ebsp/_output/loop_end.py \
 	python/ebsp/_output/outputs.py \
 	python/ebsp/_output/overtime.py \

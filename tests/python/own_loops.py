@@ -36,6 +36,14 @@ class Samples(Dataset):
         return X[i], Y[i]
 
 
+class Unforked(Samples):
+    """No other process can load it, so none can test it for a past."""
+
+    def __getitem__(self, i):
+        assert not torch.utils.data.get_worker_info()
+        return super().__getitem__(i)
+
+
 class Stream(IterableDataset):
     def __iter__(self):
         return zip(X, Y)
@@ -354,7 +362,7 @@ def late():
 
 def mosaic():
     """Its data set mixes each sample with a random one that it has loaded."""
-    class Mixed(Samples):
+    class Mixed(Unforked):
         def __getitem__(self, i):
             x, y = super().__getitem__(i)
             loaded.append(x)
@@ -390,7 +398,7 @@ def own_tokens():
 
 def positioned():
     """Its data set ignores the numbers of the samples."""
-    class Next(Samples):
+    class Next(Unforked):
         def __getitem__(self, _):
             return super().__getitem__(next(position))
 
