@@ -28,7 +28,7 @@ extern "C" {
 #endif
 
 #define EBSP_CLIENT_ABI_MAJOR 1
-#define EBSP_CLIENT_ABI_MINOR 17
+#define EBSP_CLIENT_ABI_MINOR 18
 
 /* Results.  After a negative one ebsp_client_error has the reason. */
 enum {
@@ -520,6 +520,9 @@ struct ebsp_member {
 #define EBSP_RESULT_NO_SINGLES 8192u
 #define EBSP_RESULT_NO_SLICES  16384u
 #define EBSP_RESULT_NO_CUTS    32768u
+/* Since 1.18.  The job has "mini_batches": "split".  A member whose process has
+ * begun before that (EBSP_REPORT_SPLITS) reports TOO_FAR, and exits. */
+#define EBSP_RESULT_SPLITS 67108864u
 /* Since 1.11.  The run plans windows: see ebsp_tell_passes. */
 #define EBSP_RESULT_PLANS 65536u
 /* Since 1.12, with EBSP_START_RESCUES.  The coordinator is lost for good.  This
@@ -737,6 +740,9 @@ enum {
     /* Since 1.9.  It is about to fail on the shape of its share.  `samples` has
      * flags EBSP_RESULT_NO_*, which all later results repeat. */
     EBSP_REPORT_BAD_SHARE = 14,
+    /* Since 1.18, in lockstep.  It cannot be cut, and the text says why.
+     * The job gets "mini_batches": "split", unless it has chosen a way. */
+    EBSP_REPORT_SPLITS = 34,
     /* Since 1.9, in lockstep.  It has chosen another training than the lead, as
      * the text says.  The run ends this program, and does not replace it. */
     EBSP_REPORT_OTHER_CHOICE = 16,

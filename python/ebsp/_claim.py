@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import os
 import sys
-from typing import Callable
+from typing import Any, Callable
 
 from . import _command, _process
 from ._client import policy
 
 _claimant: int | None = None  # the process, which a fork has inherited
+# These get the optimizers of a trainer that turns into a plain loop.
+on_following: set[Callable[[Any], None]] = set()
 before_join: set[Callable[[], None]] = set()  # of the first training
 
 

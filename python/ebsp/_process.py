@@ -25,6 +25,7 @@ _run: Run | None = None
 _client: Client | None = None
 _has_led: bool | None = None  # in the last training that has ended
 _is_in_trainer = _has_had_trainer = False
+_is_in_followed_trainer = False  # which has joined like a plain loop
 _is_in_tuner = False  # which each worker runs alone
 _has_told_rank = False
 
@@ -93,8 +94,9 @@ def get_batch_norm() -> str:
 
 def get_mini_batches() -> str:
     """The option --mini-batches of the run: "auto", "whole", "cut" or "split".
-    Only an unchanged script's loop tells the last from the first."""
-    return os.environ.get("EBSP_MINI_BATCHES", "auto")
+    Only an unchanged script tells the last from the first."""
+    option = os.environ.get("EBSP_MINI_BATCHES", "auto")
+    return "split" if option == "auto" and _is_in_followed_trainer else option
 
 
 def has_limits() -> bool:
@@ -169,6 +171,15 @@ def has_had_trainer() -> bool:
 
 def is_in_trainer() -> bool:
     return _is_in_trainer
+
+
+def note_followed_trainer(is_at_work: bool) -> None:
+    global _is_in_followed_trainer
+    _is_in_followed_trainer = is_at_work
+
+
+def is_in_followed_trainer() -> bool:
+    return _is_in_followed_trainer
 
 
 def note_tuner(is_at_work: bool) -> None:

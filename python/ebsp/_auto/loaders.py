@@ -150,8 +150,9 @@ prepared = Parts()  # by accelerate or Fabric
 
 def may_join() -> bool:
     """A plain loop leaves the run to any other part of the command that can
-    join. Where steps are dealt, the loop of a trainer is a plain one."""
-    if _claim.is_taken() and not _process.is_lockstep():
+    join. Where steps are dealt, the loop of any trainer is a plain one."""
+    if _process.is_in_followed_trainer() or (_claim.is_taken()
+                                             and not _process.is_lockstep()):
         return True
     return _claim.may_join() and (bool(prepared.list_trained()) or not (
         _command.uses_ebsp() or _command.has_trainer()

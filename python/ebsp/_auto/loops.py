@@ -155,6 +155,7 @@ def watch() -> None:
     if not finding.is_asked():
         joiner = _Joiner()
         pytorch.watch_new_optimizers(joiner.note_optimizer)
+        _claim.on_following.add(joiner.note_optimizer)
         pytorch.watch_scaling(joiner.note_scaler, may_compile=True)
         pytorch.wrap_backward(joiner.backward, may_compile=True)
         watched.wrap_compiler()

@@ -97,8 +97,7 @@ REMEDIES = {
         f"{_RESET}, and count steps with the trainer's global_step"),
     Cause.NOISE: Remedy(
         "noise does no harm in a run; to rule out other causes, check once "
-        "without it",
-        "if they do not mix the samples, run with `--mini-batches cut`"),
+        "without it"),
     Cause.SLIGHT: Remedy(_USE_FLOAT32, _USE_FLOAT32),
 }
 

@@ -17,6 +17,9 @@ from .cuts import Cutter, Shares
 from .digests import Digests
 
 _HAS_STATE = _abi.RESULT_STATE | _abi.RESULT_TAKES_LEAD
+_HAS_GONE_BACK = ("the run returns to a place that this worker's script has "
+                  "passed or skipped")
+_SPLITS = "the run splits the calls of this worker's script"
 
 
 class Place(NamedTuple):
@@ -300,6 +303,9 @@ class Group:
         had_members = self.size * (self.is_member
                                    and kind != _abi.COLLECT_ENTER)
         has_led, lead, result = self.leads, self.lead, self._read_result()
+        if (result.flags & _abi.RESULT_SPLITS and self.is_member
+                and _process.get_mini_batches() != "split"):
+            self.start_again(_SPLITS)
         if self.leads and not has_led:
             self.has_lost_lead = lead not in self._ranks
             for callback in self._on_taking_lead:
@@ -447,11 +453,15 @@ class Group:
         self.call(_abi.COLLECT_END, "its end")
         exit_now(0, f"ebsp: this worker leaves the run: {difference}")
 
-    def start_again(self) -> NoReturn:
+    def start_again(self, why: str = _HAS_GONE_BACK) -> NoReturn:
         """A script cannot go back, so another process takes its place."""
         self.client.report(_abi.REPORT_TOO_FAR)
-        exit_now(1, "ebsp: the run returns to a place that this worker's "
-                 "script has passed or skipped, so that is started again")
+        exit_now(1, f"ebsp: {why}, so that is started again")
+
+    def start_splitting(self, cause: str) -> NoReturn:
+        """All workers start again, as under --mini-batches split."""
+        self.client.report(_abi.REPORT_SPLITS, cause)
+        self.start_again(_SPLITS)
 
     def fail(self, text: str) -> NoReturn:
         """Raises an error that ends the run, because it would recur."""

@@ -1,4 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The trainers, each in a folder of its own. There auto.py joins the trainer
 of an unchanged script, and a module with the name of a library has the patches
-of that library; see ebsp._patch."""
+of that library; see ebsp._patch.
+
+    following.py  lets a trainer join like a plain loop
+"""

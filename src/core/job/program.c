@@ -125,6 +125,17 @@ program_set_same_seeds(struct job *j, struct err *err)
 }
 
 int
+program_set_split(struct job *j, struct err *err)
+{
+    j->program.mini_batches = PROGRAM_SPLIT;
+    return json_object_set_new(
+               j->doc.root, "mini_batches",
+               json_string(program_mini_batches_names[PROGRAM_SPLIT])) == 0
+               ? 0
+               : err_nomem(err);
+}
+
+int
 program_expect_local_steps(struct job *j, bool are_ordered, struct err *err)
 {
     struct program *p = &j->program;

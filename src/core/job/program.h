@@ -33,7 +33,7 @@ enum program_mini_batches {
     PROGRAM_AUTO, /* the program chooses */
     PROGRAM_WHOLE,
     PROGRAM_CUT,
-    PROGRAM_SPLIT /* as auto, but an unchanged loop has its calls split */
+    PROGRAM_SPLIT /* as auto, but an unchanged script has its calls split */
 };
 extern const char *const program_mini_batches_names[];
 
@@ -142,6 +142,8 @@ const char *program_ask_about_join(const struct program *p);
 bool program_shares_seeds(const struct program *p);
 /* Lets them, in this session and after a resume. */
 int program_set_same_seeds(struct job *j, struct err *err);
+/* The job goes on as if it had been given --mini-batches split. */
+int program_set_split(struct job *j, struct err *err);
 /* Notes whether the policy will order local steps, for which an unchanged loop
  * joins at its loader.  A run that has begun without them goes on as it has
  * begun, because such a loop could not take its state. */

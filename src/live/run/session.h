@@ -28,6 +28,7 @@ struct running {
     char rescue[RESCUE_CAP_NAME];
     bool reported; /* the training has begun */
     bool is_model_saved;
+    enum program_mini_batches saved_way; /* with it */
     struct buf earlier_job; /* see stored_job_replace */
     uv_loop_t loop;
     uv_timer_t tick;

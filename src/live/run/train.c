@@ -29,7 +29,8 @@
 
 static const int stopping[] = {JOIN_STOPPING};
 
-/* The job of a program has its tensors by now, which a resume needs. */
+/* The job of a program has its tensors by now, and perhaps another way to
+ * divide mini-batches.  A resume needs both. */
 static void
 save_model(struct running *r)
 {
@@ -43,12 +44,15 @@ static void
 on_news(void *ctx)
 {
     struct running *r = ctx;
+    enum program_mini_batches way = r->t->job.program.mini_batches;
     struct coordinator_status st;
 
     coordinator_get_status(r->coordinator, &st);
     /* A policy that fails at its start leaves a checkpoint, too. */
-    if (r->output && st.phase != COORDINATOR_STARTING && !r->is_model_saved) {
+    if (r->output && st.phase != COORDINATOR_STARTING &&
+        !(r->is_model_saved && r->saved_way == way)) {
         r->is_model_saved = true;
+        r->saved_way = way;
         save_model(r);
     }
     if (st.phase == COORDINATOR_TRAINING && !r->reported) {

@@ -301,6 +301,8 @@ start_worker(void *ctx, uint32_t rank, uint32_t life,
                      .has_limits = program_has_limits(&w->c.job->program),
                      .expects_local_steps =
                          w->c.job->program.expects_local_steps,
+                     .splits_calls =
+                         w->c.job->program.mini_batches == PROGRAM_SPLIT,
                      .script_seeds = w->c.script_seeds,
                      .is_elsewhere = !is_here,
                      .package = is_here ? 0 : w->package,

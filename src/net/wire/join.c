@@ -116,10 +116,11 @@ add_program(json_t *v, const struct join *j)
 {
     /* A joiner needs the seeds, too, but has its own surroundings. */
     if (json_object_update_new(
-            v, json_pack("{s:b, s:b, s:b, s:b, s:I, s:I}", "resumed",
+            v, json_pack("{s:b, s:b, s:b, s:b, s:b, s:I, s:I}", "resumed",
                          (int)j->is_resumed, "limits", (int)j->has_limits,
-                         "local_steps", (int)j->expects_local_steps,
-                         "policy_open", (int)j->is_policy_open, "script_seed",
+                         "local_steps", (int)j->expects_local_steps, "splits",
+                         (int)j->splits_calls, "policy_open",
+                         (int)j->is_policy_open, "script_seed",
                          (json_int_t)j->script_seeds.generators, "hash_seed",
                          (json_int_t)j->script_seeds.hashes)) != 0)
         return -1;
@@ -261,6 +262,7 @@ read_program(struct join *j, const struct jcur *root, struct err *err)
     if (jcur_bool_or(root, "resumed", &j->is_resumed, err) != 0 ||
         jcur_bool_or(root, "limits", &j->has_limits, err) != 0 ||
         jcur_bool_or(root, "local_steps", &j->expects_local_steps, err) != 0 ||
+        jcur_bool_or(root, "splits", &j->splits_calls, err) != 0 ||
         jcur_bool_or(root, "policy_open", &j->is_policy_open, err) != 0 ||
         jcur_int_or(root, "script_seed", 0, UINT32_MAX, &seed, err) != 0 ||
         jcur_int_or(root, "hash_seed", 0, UINT32_MAX, &hashes, err) != 0)

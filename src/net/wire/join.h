@@ -173,6 +173,7 @@ struct join {
     bool is_policy_open;      /* the user has chosen none */
     bool has_limits;          /* see program_has_limits */
     bool expects_local_steps; /* see program_expect_local_steps */
+    bool splits_calls;        /* perhaps only since the text of `job` */
     struct script_seeds script_seeds;
     /* The coordinator's bundle_hash_package; 0: it is not to be compared. */
     uint32_t package;

@@ -12,7 +12,7 @@ from ..._accumulation.window import Window
 from ..._data.torch.survey import list_shapes
 from ..._group.events import Listener
 from ..._lockstep.torch.run import TorchRun
-from ..._lockstep.torch.trainers import Planner, Task
+from ..._lockstep.torch.trainers import Planner, Task, may_split
 from ..comparison import CERTAIN, REMEDIES, Cause, measure_pairs
 from ..datasets import Datasets
 from . import exact
@@ -24,8 +24,10 @@ _FIRST_TESTS = 3  # because one share may hide a cause by chance
 # count of steps grows by these factors from one late comparison to the next.
 _GROWTH, _GROWTH_AT_EPOCHS, _FIRST_LATE = 4, 1.5, 16
 _LEAST_SAMPLES = 4  # two for each part
-# Whole mini-batches are right for these. With others the run goes on cutting.
+# Whole mini-batches are right for these.
 _STOPPING = *CERTAIN, Cause.CARRIED_STATE, Cause.NOISE, Cause.FAILED
+# With these no test can tell, so a cut goes on only if the user has chosen it.
+_UNTESTABLE = Cause.GATHERS, Cause.LOADING
 
 
 def choose_parts(own: range, n: int, n_rows: int, is_shifted: bool,
@@ -71,11 +73,17 @@ class CutTests(Listener):
             self._leave_untested(task.is_coupled)
             return
         may_stop = planner.plan.may_stop_cutting and window.may_become_whole()
+        may_start_again = (self._group.count_steps() < _FIRST_TESTS
+                           and planner.can_start_again()
+                           and cutter.can_hold(window.largest))
         if not cutter.has_stopped_cutting and self._take_turn(
                 window, task, may_stop):
-            cause = self._find_cause(window, task)
+            cause = self._find_cause(window, task, may_start_again)
             if may_stop:
                 self._agree(cause)
+        elif may_start_again and window.largest >= _LEAST_SAMPLES:
+            # The other workers may come when that is too late.
+            self._find_cause(window, task, may_start_again)
         if (may_stop and cutter.has_stopped_cutting
                 and cutter.can_hold(window.largest)):
             task.batch = self._make_whole(window, task)
@@ -90,7 +98,7 @@ class CutTests(Listener):
             own and own.name, group.cutter.uncut]).values())
         if any(told):
             group.cutter.stop_cutting(max(uncut))
-            self._explain_stop(next(x for x in _STOPPING if x.name in told))
+            self._explain_stop(next(x for x in Cause if x.name in told))
 
     def _make_whole(self, window: Window, own: Task) -> Any:
         """A dummy batch takes as many rows as in later steps, because the loss
@@ -117,14 +125,17 @@ class CutTests(Listener):
             self._last_late[key] = turn
         return self._is_late or turn <= _FIRST_TESTS
 
-    def _find_cause(self, window: Window, own: Task) -> Cause | None:
+    def _find_cause(self, window: Window, own: Task,
+                    may_start_again: bool) -> Cause | None:
         """Returns a cause only if whole mini-batches are the answer to it."""
         cut = self._run.passes.current.cut
         if not self._cause and cut and cut.count and (
                 self._is_late or self._n_made < _FIRST_TESTS):
             own.begin()
             cause = self._compare(window, own).cause
-            if cause in _STOPPING:
+            if may_start_again and cause and cause is not Cause.MEMORY:
+                self._group.start_splitting(cause.value)
+            if cause in _STOPPING or cause in _UNTESTABLE and may_split():
                 self._cause = cause
             else:
                 self._doubt = cause

@@ -88,9 +88,14 @@ def check(trainer: Any) -> None:
 
 # ---- methods ----
 
-def watch_trainings(module: Any, before: Callable[[Any], None]) -> None:
-    """`before` gets each Trainer that begins to train."""
-    names.precede(module.Trainer, "train", before)
+def wrap_trainings(module: Any, wrapper: Callable[..., Any]) -> None:
+    wrap(module.Trainer, "train", wrapper)
+
+
+def list_optimizers(trainer: Any) -> list[Any]:
+    """The one that it has been given or has made, without accelerate's."""
+    given = trainer.optimizer
+    return [] if given is None else [getattr(given, "optimizer", given)]
 
 
 def replace_methods(trainer: Any, methods: object) -> None:

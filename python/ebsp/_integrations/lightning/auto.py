@@ -13,15 +13,12 @@ from . import lightning
 def _fit(own: Any, trainer: Any, /, *args: Any, **options: Any) -> Any:
     if not _claim.take():
         return own(trainer, *args, **options)
-    if not _process.is_lockstep():  # it joins like any other loop
-        lightning.leave_stop_to_lead(trainer, _process.evaluates)
-        lightning.keep_columns(trainer)
+    if not _process.is_lockstep():
+        lightning.adapt_to_loop(trainer, _process.evaluates)
         return own(trainer, *args, **options)
     from .strategy import Strategy
-    Strategy.take_over(trainer)
-    result = own(trainer, *args, **options)
-    trainer.strategy.await_lead()
-    return result
+    with Strategy.fitting(trainer, args[0] if args else options.get("model")):
+        return own(trainer, *args, **options)
 
 
 def install(package: Any) -> None:

@@ -97,7 +97,9 @@ def wrap_trainings(package: Any, wrapper: _Function) -> None:
     wrap(package.Trainer, "fit", wrapper)
 
 
-def leave_stop_to_lead(trainer: Any, leads: Callable[[], bool]) -> None:
+def adapt_to_loop(trainer: Any, leads: Callable[[], bool]) -> None:
+    """The Trainer joins like any other loop. Only the lead stops early."""
+    keep_columns(trainer)
     for name in "on_train_epoch_end", "on_validation_end":
         names.call_only_if(find_package(trainer).callbacks.EarlyStopping, name,
                            leads)

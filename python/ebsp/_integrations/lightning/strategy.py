@@ -6,7 +6,7 @@ import contextlib
 import functools
 import os
 import sys
-from typing import TYPE_CHECKING, Any, Callable, Iterator
+from typing import TYPE_CHECKING, Any, Callable, Iterator, Sequence
 
 import torch
 
@@ -25,9 +25,10 @@ from ..._objects import has_state
 from ..._patch import names
 from ..._proof import finding, tensors
 from ..._turns import take_turn
+from .. import following
 from . import evaluation, lightning
 from .metrics import MetricsWatch
-from .windows import Turns, has_windows, log_at_once
+from .windows import Turns, has_plain_steps, has_windows, log_at_once
 
 # The base of a strategy is known only when one is made, because each of
 # Lightning's two packages accepts only its own.
@@ -83,7 +84,30 @@ class Strategy(_Base):  # type: ignore[misc]
         self.prepare_lockstep([])  # the Trainer sets the devices
 
     @classmethod
-    def take_over(cls, trainer: Any) -> None:
+    @contextlib.contextmanager
+    def fitting(cls, trainer: Any, module: Any) -> Iterator[None]:
+        """In this context an unchanged script calls `fit`."""
+        cls._take_over(trainer)
+        strategy = trainer.strategy
+        with strategy._fit:
+            if hasattr(module, "training_step") and following.is_due(
+                    can_test_cut=has_plain_steps(module)):
+                strategy._step_aside(trainer, optimizers=())
+            yield
+        if isinstance(strategy, cls):
+            strategy._await_lead()
+
+    def _step_aside(self, trainer: Any, optimizers: Sequence[Any]) -> None:
+        """Gives the Trainer its own strategy back, and lets its loop join."""
+        self._fit.close()
+        self._fit.enter_context(following.followed(optimizers))
+        self.global_rank = 0
+        lightning.set_rank(0)
+        lightning.adapt_to_loop(trainer, _process.evaluates)
+        lightning.change_class(self, type(self).__bases__[-1])
+
+    @classmethod
+    def _take_over(cls, trainer: Any) -> None:
         """Turns the strategy that a Trainer has into one of this class."""
         strategy, package = trainer.strategy, lightning.find_package(trainer)
         if isinstance(strategy, cls):
@@ -188,12 +212,17 @@ class Strategy(_Base):  # type: ignore[misc]
     def process_dataloader(self, dataloader: Any) -> Any:
         """Lightning may ask before it has the optimizers, so the run is joined
         only when the training begins or the first mini-batch is read."""
-        if _process.is_alone() or not self.lightning_module.trainer.training:
+        module = self.lightning_module
+        if _process.is_alone() or not module.trainer.training:
             return dataloader
         if self._is_new:
             raise Error("ebsp cuts one training loader at a time: combine the "
                         "data sets instead of their loaders")
         self._loader = dataloader = find_original(dataloader)
+        if not (self._run or _process.is_in_tuner()) and following.is_due(
+                can_test_cut=has_windows(module, self._count_batches())):
+            self._step_aside(module.trainer, self.optimizers)
+            return dataloader
         self._is_new = True
         if self._run:
             self._joined = self._run.take_loader(dataloader)
@@ -389,7 +418,7 @@ class Strategy(_Base):  # type: ignore[misc]
             sys.exit()
         return super().load_checkpoint(path, *args, **options)
 
-    def await_lead(self) -> None:
+    def _await_lead(self) -> None:
         """`fit` returns to an unchanged script."""
         if self._run and self._has_ended:
             self._run.ending.await_lead()

@@ -74,13 +74,18 @@ def _describe_rows(batch: Any) -> Any:
     return describe(dict(batch) if isinstance(batch, Mapping) else batch)
 
 
+def has_plain_steps(module: Any) -> bool:
+    """False if the script steps, or reads its loader, in training_step."""
+    return bool(module.automatic_optimization) and (
+        "dataloader_iter" not in inspect.signature(
+            module.training_step).parameters)
+
+
 def has_windows(module: Any, n_batches: int | None) -> bool:
     """False if the windows are not known in advance: the loader has no length,
     or the script or L-BFGS decides about steps."""
-    return (n_batches is not None and bool(module.automatic_optimization)
-            and "dataloader_iter" not in inspect.signature(
-                module.training_step).parameters
-            and not isinstance(module.trainer.optimizers[0], LBFGS))
+    return (n_batches is not None and has_plain_steps(module) and not any(
+        isinstance(x, LBFGS) for x in module.trainer.optimizers))
 
 
 class Turns:

@@ -50,6 +50,12 @@ def begins_whole(size: int, needs_cut: bool = False) -> bool:
     return size > 1 and not needs_cut and _process.get_mini_batches() != "cut"
 
 
+def may_split() -> bool:
+    """Whether the script is unchanged, and no option asks for a cut."""
+    return _claim.is_taken() and not (_process.get_mini_batches() == "cut"
+                                      or _process.has_limits())
+
+
 @dataclass
 class Task:
     """A pass that a trainer is about to make. A listener may replace its rows.
@@ -94,6 +100,13 @@ class Planner:
             may_stop_cutting=size == 1 and not needs_cut and option != "cut")
         assert run.windowing
         return run.windowing.iterate(self.plan, skip)
+
+    def can_start_again(self) -> bool:
+        """Whether the run could still begin anew with split calls."""
+        return (may_split() and _process.get_mini_batches() == "auto"
+                and self.plan.may_stop_cutting and _process.workers() > 1
+                and not (_process.expects_local_steps()
+                         or _process.has_left_training()))
 
     def begin_pass(self, window: Window, task: Task) -> Any:
         """Comes before each pass, and returns its rows."""

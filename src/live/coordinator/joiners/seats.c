@@ -67,6 +67,8 @@ encode_join(const struct seat *s, struct buf *to, struct err *err)
                      .has_limits = c->job->program.max_batch.text ||
                                    c->job->program.host_max_batch.text,
                      .expects_local_steps = c->job->program.expects_local_steps,
+                     .splits_calls =
+                         c->job->program.mini_batches == PROGRAM_SPLIT,
                      .script_seeds = c->script_seeds,
                      .age_ms =
                          (double)(clock_now_ns() - c->log->start_ns) / 1e6};

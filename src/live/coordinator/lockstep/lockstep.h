@@ -166,7 +166,7 @@ struct run_lockstep {
         int64_t step_ns, logged_ns; /* the last step and estimate; 0: none */
     } gain;
     uint32_t avoided;       /* EBSP_RESULT_NO_* */
-    bool starts_again;      /* the members do, after a failure on a share */
+    bool starts_again;      /* the members do, to divide in another way */
     bool has_lacked_memory; /* some program has */
 
     struct slot_lockstep slot[]; /* the workers' slots point here */

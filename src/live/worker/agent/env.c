@@ -123,6 +123,8 @@ agent_set_environment(struct job *job, const struct join *j, struct err *err)
     if ((job->program.is_lockstep ? setenv(PACKET_LOCKSTEP, "1", true)
                                   : unsetenv(PACKET_LOCKSTEP)) != 0)
         return err_nomem(err);
+    if (j->splits_calls)
+        job->program.mini_batches = PROGRAM_SPLIT;
     if (setenv("EBSP_MINI_BATCHES",
                program_mini_batches_names[job->program.mini_batches],
                true) != 0 ||

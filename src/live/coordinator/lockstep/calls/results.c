@@ -126,6 +126,9 @@ put_body(struct worker_slot *w, const struct result *r)
     struct msg_result m = {
         .flags =
             r->flags | co->lockstep->avoided |
+            (co->c.job->program.mini_batches == PROGRAM_SPLIT
+                 ? EBSP_RESULT_SPLITS
+                 : 0) |
             (co->lockstep->newcomers.wants_place ? EBSP_RESULT_WANTS_PLACE
                                                  : 0) |
             (r->has_members && windows_are_planned(co) ? EBSP_RESULT_PLANS

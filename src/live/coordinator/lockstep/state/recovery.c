@@ -196,8 +196,9 @@ go_back_to_checkpoint(struct coordinator *co, const char *path,
                         "saves more often";
 
     if (co->lockstep->starts_again) {
-        str_printf(cause, sizeof cause,
-                   "a worker has failed on its share, so all start again");
+        str_printf(cause, sizeof cause, "%s, so all start again",
+                   co->lockstep->avoided ? "a worker has failed on its share"
+                                         : "the cut has failed its test");
         start = "its start";
     } else if (has_resting_worker(co)) {
         str_printf(

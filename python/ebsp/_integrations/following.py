@@ -1,0 +1,37 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Lets a trainer join like a plain loop, whose calls are split.
+
+That is exact for any step, so it is the way of an unchanged trainer whose cut
+cannot be tested, or has failed its test.
+"""
+from __future__ import annotations
+
+import contextlib
+from typing import Any, Iterable, Iterator
+
+from .. import _claim, _process
+from .._lockstep import trainings
+from .._lockstep.torch import trainers
+from .._proof import finding
+
+
+def is_due(can_test_cut: bool) -> bool:
+    """Whether a trainer in lockstep joins in this way. The run itself chooses
+    "split" after a failed test."""
+    return trainers.may_split() and not finding.is_asked() and (
+        _process.get_mini_batches() == "split"
+        or not (can_test_cut or _process.expects_local_steps()))
+
+
+@contextlib.contextmanager
+def followed(optimizers: Iterable[Any] = ()) -> Iterator[None]:
+    """The trainer trains in this context, and has these optimizers already."""
+    trainings.end_previous()
+    _process.note_followed_trainer(is_at_work=True)
+    try:
+        for optimizer in optimizers:
+            for call in _claim.on_following:
+                call(optimizer)
+        yield
+    finally:
+        _process.note_followed_trainer(is_at_work=False)
