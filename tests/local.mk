@@ -328,6 +328,7 @@ BATS_TESTS += $(PYTHON_TESTS) tests/bats/lockstep.bats \
 	tests/bats/own-files.bats \
 	tests/bats/split-calls.bats \
 	tests/bats/auto-join.bats tests/bats/trainers.bats \
+	tests/bats/followed.bats \
 	tests/bats/batch-norm.bats tests/bats/launchers.bats \
 	tests/bats/gathers.bats tests/bats/trainings.bats \
 	tests/bats/grants.bats \

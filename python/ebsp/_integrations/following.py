@@ -16,16 +16,20 @@ from .._proof import finding
 
 
 def is_due(can_test_cut: bool) -> bool:
-    """Whether a trainer in lockstep joins in this way. The run itself chooses
-    "split" after a failed test."""
-    return trainers.may_split() and not finding.is_asked() and (
-        _process.get_mini_batches() == "split"
-        or not (can_test_cut or _process.expects_local_steps()))
+    """Whether a trainer joins in this way. The run itself chooses "split"
+    after a failed test."""
+    if finding.is_asked() or not (_process.is_lockstep()
+                                  and trainers.may_split()):
+        return False
+    return _process.get_mini_batches() == "split" or not (
+        can_test_cut or _process.expects_local_steps())
 
 
 @contextlib.contextmanager
 def followed(optimizers: Iterable[Any] = ()) -> Iterator[None]:
-    """The trainer trains in this context, and has these optimizers already."""
+    """The trainer trains in this context, and has these optimizers already.
+    It takes the claim only at its first backward pass, as a plain loop does,
+    so the folders that it makes until then get their names as alone."""
     trainings.end_previous()
     _process.note_followed_trainer(is_at_work=True)
     try:

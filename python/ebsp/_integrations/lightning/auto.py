@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Gives Lightning's Trainer the strategy of ebsp when its `fit` is called."""
+"""Gives Lightning's Trainer the strategy of ebsp when its `fit` is called, or
+lets it join like a plain loop."""
 from __future__ import annotations
 
 from typing import Any
@@ -11,14 +12,14 @@ from . import lightning
 
 
 def _fit(own: Any, trainer: Any, /, *args: Any, **options: Any) -> Any:
-    if not _claim.take():
-        return own(trainer, *args, **options)
-    if not _process.is_lockstep():
+    if _claim.may_join() and _process.is_lockstep():
+        from .strategy import Strategy
+        module = args[0] if args else options.get("model")
+        with Strategy.fitting(trainer, module):
+            return own(trainer, *args, **options)
+    if _claim.take():
         lightning.adapt_to_loop(trainer, _process.evaluates)
-        return own(trainer, *args, **options)
-    from .strategy import Strategy
-    with Strategy.fitting(trainer, args[0] if args else options.get("model")):
-        return own(trainer, *args, **options)
+    return own(trainer, *args, **options)
 
 
 def install(package: Any) -> None:

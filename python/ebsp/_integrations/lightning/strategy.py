@@ -6,11 +6,11 @@ import contextlib
 import functools
 import os
 import sys
-from typing import TYPE_CHECKING, Any, Callable, Iterator, Sequence
+from typing import TYPE_CHECKING, Any, Callable, ContextManager, Iterator
 
 import torch
 
-from ... import _abi, _process
+from ... import _abi, _claim, _process
 from ..._data.torch.loaders import find_original, make_proxy
 from ..._error import PACKAGE, Error
 from ..._group.group import Group
@@ -87,38 +87,41 @@ class Strategy(_Base):  # type: ignore[misc]
     @contextlib.contextmanager
     def fitting(cls, trainer: Any, module: Any) -> Iterator[None]:
         """In this context an unchanged script calls `fit`."""
-        cls._take_over(trainer)
-        strategy = trainer.strategy
-        with strategy._fit:
-            if hasattr(module, "training_step") and following.is_due(
-                    can_test_cut=has_plain_steps(module)):
-                strategy._step_aside(trainer, optimizers=())
-            yield
-        if isinstance(strategy, cls):
-            strategy._await_lead()
-
-    def _step_aside(self, trainer: Any, optimizers: Sequence[Any]) -> None:
-        """Gives the Trainer its own strategy back, and lets its loop join."""
-        self._fit.close()
-        self._fit.enter_context(following.followed(optimizers))
-        self.global_rank = 0
-        lightning.set_rank(0)
-        lightning.adapt_to_loop(trainer, _process.evaluates)
-        lightning.change_class(self, type(self).__bases__[-1])
-
-    @classmethod
-    def _take_over(cls, trainer: Any) -> None:
-        """Turns the strategy that a Trainer has into one of this class."""
         strategy, package = trainer.strategy, lightning.find_package(trainer)
-        if isinstance(strategy, cls):
-            return
         if not isinstance(strategy, package.strategies.SingleDeviceStrategy):
             raise Error(f"the Trainer has a {type(strategy).__name__}, but a "
                         'worker has one device: give it strategy="auto" and '
                         "devices=1, or use `ebsp run --ddp`")
+        if not isinstance(strategy, cls):
+            if hasattr(module, "training_step") and following.is_due(
+                    can_test_cut=has_plain_steps(module)):
+                with _followed(trainer, optimizers=()):
+                    yield
+                return
+            _claim.take()
+            cls._take_over(strategy)
+        with strategy._fit:
+            yield
+        if isinstance(strategy, cls):
+            strategy._await_lead()
+
+    @classmethod
+    def _take_over(cls, strategy: Any) -> None:
+        """Turns the strategy that a Trainer has into one of this class."""
         device = strategy.root_device
         lightning.change_class(strategy, _derive(cls, type(strategy)))
         cls.prepare_lockstep(strategy, [device])
+
+    def _step_aside(self) -> None:
+        """Only the loader or the optimizer has shown that there are no
+        windows. The Trainer gets its own strategy back."""
+        self._fit.close()
+        self._fit.enter_context(_followed(self.lightning_module.trainer,
+                                          self.optimizers))
+        self.global_rank = 0
+        # The sanity check has logged, and self.log fails if this changes.
+        vars(self)["reduce"] = self.reduce
+        lightning.change_class(self, type(self).__bases__[-1])
 
     def prepare_lockstep(self, devices: list[torch.device]) -> None:
         self.parallel_devices = devices
@@ -221,7 +224,7 @@ class Strategy(_Base):  # type: ignore[misc]
         self._loader = dataloader = find_original(dataloader)
         if not (self._run or _process.is_in_tuner()) and following.is_due(
                 can_test_cut=has_windows(module, self._count_batches())):
-            self._step_aside(module.trainer, self.optimizers)
+            self._step_aside()
             return dataloader
         self._is_new = True
         if self._run:
@@ -477,6 +480,12 @@ class Strategy(_Base):  # type: ignore[misc]
             if self._has_begun:
                 evaluation.announce(self.lightning_module.trainer,
                                     self._run.evaluation)
+
+
+def _followed(trainer: Any, optimizers: Any) -> ContextManager[None]:
+    lightning.set_rank(0)  # the drafts leave the files to the lead
+    lightning.adapt_to_loop(trainer, _process.evaluates)
+    return following.followed(optimizers)
 
 
 def _is_first_member(run: TorchRun) -> bool:

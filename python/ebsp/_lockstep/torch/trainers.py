@@ -52,7 +52,7 @@ def begins_whole(size: int, needs_cut: bool = False) -> bool:
 
 def may_split() -> bool:
     """Whether the script is unchanged, and no option asks for a cut."""
-    return _claim.is_taken() and not (_process.get_mini_batches() == "cut"
+    return _claim.may_join() and not (_process.get_mini_batches() == "cut"
                                       or _process.has_limits())
 
 

@@ -1,0 +1,108 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: Apache-2.0
+# bats file_tags=heavy
+# An unchanged trainer has its calls split if its cut cannot be tested, or fails the test.
+# shellcheck disable=SC2154 # variables of the loaded files
+load ebsp
+load python
+
+AGAIN='the workers start again and split calls, because'
+
+# alone CASE...: the reference.  Sets $command for a run of the same.
+alone() {
+    need_newest_python
+    cases=("$@")
+    command=(-p "$EBSP_BUILDDIR/tests/tools/restless.so" --
+        "$python" "$programs/followed.py" "$@")
+    "$python" "$programs/followed.py" "$@"
+}
+
+# equals_alone: the last run has the models and the files of the script alone.
+equals_alone() {
+    local case
+    for case in "${cases[@]}"; do stdout_has "equal to $case"; done
+    diff <(cd alone && find . | sort) <(cd out && find . | sort)
+    json_true run/summary.json '.verdict.result == "same"'
+}
+
+is_shared() {
+    stdout_has 'split calls had about'
+    json_true run/summary.json 'all(.per_worker[]; .samples > 0)'
+}
+
+# stops OPTION...: a run is stopped in its second epoch.
+stops() {
+    touch pause-0
+    bg log ebsp run -r run -n 2 "$@" "${command[@]}"
+    within 200 test -e paused
+    kill -TERM "${pids[0]}"
+    wait_for log "saving a checkpoint"
+    touch go
+    finish "${pids[0]}"
+}
+
+@test "Lightning without windows has its calls split from the start" {
+    alone manual lbfgs stream
+    expect 0 run -r run -n 2 "${command[@]}"
+    equals_alone
+    is_shared
+    [[ $stderr != *"$AGAIN"* ]]
+}
+
+# bats test_tags=extra
+@test "so has a Trainer that keeps state between its passes" {
+    alone stateful
+    expect 0 run -r run -n 2 "${command[@]}"
+    equals_alone
+    is_shared
+    [[ $stderr != *"$AGAIN"* ]]
+}
+
+# bats test_tags=extra
+@test "a step that draws starts again with split calls, and a resume keeps them" {
+    alone draws
+    stops
+    grep "$AGAIN the step draws random numbers" log
+    expect 0 run --resume run
+    equals_alone
+    is_shared
+    [[ $stderr != *"$AGAIN"* ]]
+}
+
+# bats test_tags=extra
+@test "the Trainer starts again for a coupled loss, and outlives its lead" {
+    alone coupled
+    touch die-0
+    expect 0 run -r run -n 2 "${command[@]}"
+    stderr_has "$AGAIN the loss of a mini-batch is not the mean"
+    equals_alone
+    is_shared
+    json_true run/summary.json '.workers_lost == 1'
+}
+
+# bats test_tags=slow
+@test "Lightning outlives its lead, too" {
+    alone manual
+    touch die-0
+    expect 0 run -r run -n 2 "${command[@]}"
+    equals_alone
+    json_true run/summary.json '.workers_lost == 1'
+}
+
+# bats test_tags=slow
+@test "a resumed Trainer with split calls knows its best checkpoint" {
+    alone stateful
+    stops
+    expect 0 run --resume run
+    equals_alone
+}
+
+# bats test_tags=slow
+@test "a checkpoint of a trainer that was not split is resumed with split calls" {
+    alone coupled
+    stops --mini-batches whole
+    grep 'one worker computes each mini-batch' log
+    expect 0 run --resume run --mini-batches split
+    stdout_has 'equal to coupled'
+    is_shared
+}

@@ -1,0 +1,153 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Unchanged trainers whose cut cannot be tested, or fails its test.
+
+    followed.py CASE...
+
+Alone it saves the model of each case, and the trainer's best checkpoint. The
+lead of a run compares with these. With a file "die-RANK" or "pause-RANK" that
+worker does so in step 13; a pause lasts until there is a file "go".
+"""
+import os
+import signal
+import sys
+import time
+from pathlib import Path
+
+import torch
+from torch import nn
+from torch.utils.data import DataLoader, IterableDataset
+
+RANK = os.environ.get("EBSP_RANK")
+FOLDER = Path("alone" if RANK is None else "out")
+N_EPOCHS, N_SAMPLES, BATCH = 3, 64, 8
+
+
+def disturb(step):
+    if step != 13:
+        return
+    if (order := Path(f"die-{RANK}")).exists():
+        order.unlink()
+        os.kill(os.getpid(), signal.SIGKILL)
+    if (order := Path(f"pause-{RANK}")).exists():
+        order.rename("paused")
+        while not Path("go").exists():
+            time.sleep(0.05)
+
+
+def make_network():
+    return nn.Sequential(nn.Linear(4, 16), nn.Tanh(), nn.Linear(16, 1))
+
+
+def coupled_loss(network, x):
+    y = network(x)
+    return (y - y.mean() / 2 - x[:, :1] ** 2).square().mean()
+
+
+class Stream(IterableDataset):
+    def __init__(self, samples):
+        self.samples = samples
+
+    def __iter__(self):
+        return iter(self.samples)
+
+
+def with_lightning(case, folder):
+    import lightning
+
+    class Module(lightning.LightningModule):
+        def __init__(self):
+            super().__init__()
+            self.network = make_network()
+            self.automatic_optimization = case != "manual"
+
+        def on_train_batch_start(self, *_):
+            disturb(self.global_step)
+
+        def training_step(self, x):
+            if case == "draws":
+                x = x[torch.randint(len(x), [BATCH])]
+            loss = coupled_loss(self.network, x)
+            self.log("loss", loss)
+            if case == "manual":
+                self.optimizers().zero_grad()
+                self.manual_backward(loss)
+                self.optimizers().step()
+            return loss
+
+        def validation_step(self, x):
+            self.log("held_out", coupled_loss(self.network, x))
+
+        def configure_optimizers(self):
+            if case == "lbfgs":
+                return torch.optim.LBFGS(self.parameters(), 0.01, 1)
+            return torch.optim.SGD(self.parameters(), 0.02, momentum=0.5)
+
+    module, samples = Module(), torch.randn(N_SAMPLES, 4)
+    loader = (DataLoader(Stream(samples), BATCH) if case == "stream"
+              else DataLoader(samples, BATCH, shuffle=True))
+    trainer = lightning.Trainer(
+        max_epochs=N_EPOCHS, accelerator="cpu", enable_progress_bar=False,
+        enable_model_summary=False, log_every_n_steps=4,
+        logger=lightning.pytorch.loggers.CSVLogger(folder),
+        callbacks=[lightning.pytorch.callbacks.ModelCheckpoint(
+            monitor="held_out")])
+    trainer.fit(module, loader, DataLoader(samples[:16], BATCH))
+    best = torch.load(trainer.checkpoint_callback.best_model_path)
+    return module.state_dict(), best["state_dict"], best["global_step"]
+
+
+def with_hugging_face(case, folder):
+    import transformers
+
+    class Model(nn.Module):
+        def __init__(self):
+            super().__init__()
+            self.network = make_network()
+
+        def forward(self, x, labels):
+            return {"loss": coupled_loss(self.network, x)}
+
+    class Disturber(transformers.TrainerCallback):
+        def on_step_begin(self, args, state, control, **_):
+            disturb(state.global_step)
+
+    class Buffering(transformers.Trainer):
+        """Each pass also has the samples of the one before."""
+
+        before = None
+
+        def _prepare_inputs(self, inputs):
+            if not self.model.training:
+                return inputs
+            before, self.before = self.before or inputs, inputs
+            return {**inputs, "x": inputs["x"] + before["x"].flip(0) / 4}
+
+    samples = [{"x": x, "labels": 0} for x in torch.randn(N_SAMPLES, 4)]
+    n_passes = 2 if case == "stateful" else 1
+    trainer = (Buffering if case == "stateful" else transformers.Trainer)(
+        Model(), transformers.TrainingArguments(
+            folder, per_device_train_batch_size=BATCH // n_passes,
+            gradient_accumulation_steps=n_passes, num_train_epochs=N_EPOCHS,
+            optim="sgd", learning_rate=0.05, eval_strategy="epoch",
+            save_strategy="epoch", save_total_limit=2, use_cpu=True,
+            load_best_model_at_end=True, greater_is_better=True,
+            metric_for_best_model="loss", disable_tqdm=True, report_to=[]),
+        train_dataset=samples, eval_dataset=samples[:16],
+        callbacks=[Disturber()])
+    trainer.train()
+    return (trainer.model.state_dict(), trainer.state.best_global_step,
+            torch.tensor([x["eval_loss"] for x in trainer.state.log_history
+                          if "eval_loss" in x]))
+
+
+for case in sys.argv[1:]:
+    torch.manual_seed(0)
+    train = (with_hugging_face if case in ("coupled", "stateful")
+             else with_lightning)
+    found = train(case, FOLDER / case)
+    if RANK is None:
+        torch.save(found, f"{case}.pt")
+    else:
+        torch.testing.assert_close(found, torch.load(f"{case}.pt"), rtol=1e-4,
+                                   atol=1e-5)
+        print("equal to", case)
