@@ -32,7 +32,7 @@ is_shared() {
 
 # stops OPTION...: a run is stopped in its second epoch.
 stops() {
-    touch pause-0
+    touch pause
     bg log ebsp run -r run -n 2 "$@" "${command[@]}"
     within 200 test -e paused
     kill -TERM "${pids[0]}"
@@ -72,18 +72,17 @@ stops() {
 # bats test_tags=extra
 @test "the Trainer starts again for a coupled loss, and outlives its lead" {
     alone coupled
-    touch die-0
+    touch die
     expect 0 run -r run -n 2 "${command[@]}"
     stderr_has "$AGAIN the loss of a mini-batch is not the mean"
     equals_alone
-    is_shared
     json_true run/summary.json '.workers_lost == 1'
 }
 
 # bats test_tags=slow
 @test "Lightning outlives its lead, too" {
     alone manual
-    touch die-0
+    touch die
     expect 0 run -r run -n 2 "${command[@]}"
     equals_alone
     json_true run/summary.json '.workers_lost == 1'

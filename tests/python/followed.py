@@ -4,9 +4,10 @@
     followed.py CASE...
 
 Alone it saves the model of each case, and the trainer's best checkpoint. The
-lead of a run compares with these. With a file "die-RANK" or "pause-RANK" that
-worker does so in step 13; a pause lasts until there is a file "go".
+lead of a run compares with these. With a file "die" or "pause" the first worker
+in step 13 does so; a pause lasts until there is a file "go".
 """
+import contextlib
 import os
 import signal
 import sys
@@ -25,11 +26,11 @@ N_EPOCHS, N_SAMPLES, BATCH = 3, 64, 8
 def disturb(step):
     if step != 13:
         return
-    if (order := Path(f"die-{RANK}")).exists():
-        order.unlink()
+    with contextlib.suppress(FileNotFoundError):
+        os.remove("die")
         os.kill(os.getpid(), signal.SIGKILL)
-    if (order := Path(f"pause-{RANK}")).exists():
-        order.rename("paused")
+    with contextlib.suppress(FileNotFoundError):
+        os.rename("pause", "paused")
         while not Path("go").exists():
             time.sleep(0.05)
 

@@ -19,7 +19,6 @@ from .digests import Digests
 _HAS_STATE = _abi.RESULT_STATE | _abi.RESULT_TAKES_LEAD
 _HAS_GONE_BACK = ("the run returns to a place that this worker's script has "
                   "passed or skipped")
-_SPLITS = "the run splits the calls of this worker's script"
 
 
 class Place(NamedTuple):
@@ -102,6 +101,7 @@ class Group:
         self._take_early: Callable[[int], bool] | None = None
         self._on_taking_lead: list[Callable[[], None]] = []
         self._on_bad_share: Callable[[], None] = lambda: None
+        self._on_splitting: Callable[[], None] = lambda: None
         self._on_abandoning: Callable[[int, bool], None] = lambda *_: None
         self._has_pushed = False  # in the last call
         self._warned: set[str] = set()
@@ -163,6 +163,10 @@ class Group:
 
     def call_on_taking_lead(self, callback: Callable[[], None]) -> None:
         self._on_taking_lead.append(callback)
+
+    def call_on_splitting(self, callback: Callable[[], None]) -> None:
+        """This process is about to end; see start_splitting."""
+        self._on_splitting = callback
 
     def call_on_bad_share(self, callback: Callable[[], None]) -> None:
         """It is called when another member has failed on its share."""
@@ -305,7 +309,7 @@ class Group:
         has_led, lead, result = self.leads, self.lead, self._read_result()
         if (result.flags & _abi.RESULT_SPLITS and self.is_member
                 and _process.get_mini_batches() != "split"):
-            self.start_again(_SPLITS)
+            self.start_splitting()
         if self.leads and not has_led:
             self.has_lost_lead = lead not in self._ranks
             for callback in self._on_taking_lead:
@@ -458,10 +462,12 @@ class Group:
         self.client.report(_abi.REPORT_TOO_FAR)
         exit_now(1, f"ebsp: {why}, so that is started again")
 
-    def start_splitting(self, cause: str) -> NoReturn:
-        """All workers start again, as under --mini-batches split."""
+    def start_splitting(self, cause: str = "") -> NoReturn:
+        """All workers start again, as under --mini-batches split. Only the
+        first of them needs a cause."""
+        self._on_splitting()
         self.client.report(_abi.REPORT_SPLITS, cause)
-        self.start_again(_SPLITS)
+        self.start_again("the run splits the calls of this worker's script")
 
     def fail(self, text: str) -> NoReturn:
         """Raises an error that ends the run, because it would recur."""

@@ -29,8 +29,9 @@ def check(package: Any) -> None:
 
 
 def unwrap_optimizer(opt: Any) -> Any:
-    """The one that steps inside a wrapper of Fabric or accelerate."""
-    if any(x.__name__ == "_FabricOptimizer" for x in type(opt).__mro__):
+    """The one that steps inside a wrapper of Lightning or accelerate."""
+    if any(x.__name__ in ("_FabricOptimizer", "LightningOptimizer")
+           for x in type(opt).__mro__):
         return opt.optimizer
     return accelerate.unwrap(opt)
 

@@ -115,10 +115,12 @@ class Strategy(_Base):  # type: ignore[misc]
     def _step_aside(self) -> None:
         """Only the loader or the optimizer has shown that there are no
         windows. The Trainer gets its own strategy back."""
+        trainer = self.lightning_module.trainer
         self._fit.close()
-        self._fit.enter_context(_followed(self.lightning_module.trainer,
-                                          self.optimizers))
-        self.global_rank = 0
+        self._fit.enter_context(_followed(trainer, self.optimizers))
+        if self.global_rank != 0:  # its folders will stand for the lead's
+            self.global_rank = 0
+            lightning.begin_new_version(trainer, [])
         # The sanity check has logged, and self.log fails if this changes.
         vars(self)["reduce"] = self.reduce
         lightning.change_class(self, type(self).__bases__[-1])
