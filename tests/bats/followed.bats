@@ -14,7 +14,7 @@ alone() {
     cases=("$@")
     command=(-p "$EBSP_BUILDDIR/tests/tools/restless.so" --
         "$python" "$programs/followed.py" "$@")
-    "$python" "$programs/followed.py" "$@"
+    ALONE=1 "$python" "$programs/followed.py" "$@"
 }
 
 # equals_alone: the last run has the models and the files of the script alone.

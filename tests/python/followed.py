@@ -3,36 +3,31 @@
 
     followed.py CASE...
 
-Alone it saves the model of each case, and the trainer's best checkpoint. The
-lead of a run compares with these. With a file "die" or "pause" the first worker
-in step 13 does so; a pause lasts until there is a file "go".
+With $ALONE it saves the model of each case, and the trainer's best checkpoint.
+A run compares with these. With a file "die" or "pause" the first worker in
+step 13 does so; a pause lasts until there is a file "go".
 """
-import contextlib
 import os
 import signal
 import sys
-import time
 from pathlib import Path
 
 import torch
 from torch import nn
 from torch.utils.data import DataLoader, IterableDataset
 
-RANK = os.environ.get("EBSP_RANK")
-FOLDER = Path("alone" if RANK is None else "out")
+IS_ALONE = "ALONE" in os.environ
+FOLDER = Path("alone" if IS_ALONE else "out")
 N_EPOCHS, N_SAMPLES, BATCH = 3, 64, 8
 
 
 def disturb(step):
-    if step != 13:
-        return
-    with contextlib.suppress(FileNotFoundError):
-        os.remove("die")
+    """Another program takes the order, as the script may change only a draft.
+    """
+    if step == 13 and os.system("mv die died 2>/dev/null") == 0:
         os.kill(os.getpid(), signal.SIGKILL)
-    with contextlib.suppress(FileNotFoundError):
-        os.rename("pause", "paused")
-        while not Path("go").exists():
-            time.sleep(0.05)
+    if step == 13 and os.system("mv pause paused 2>/dev/null") == 0:
+        os.system("until [ -e go ]; do sleep 0.05; done")
 
 
 def make_network():
@@ -146,7 +141,7 @@ for case in sys.argv[1:]:
     train = (with_hugging_face if case in ("coupled", "stateful")
              else with_lightning)
     found = train(case, FOLDER / case)
-    if RANK is None:
+    if IS_ALONE:
         torch.save(found, f"{case}.pt")
     else:
         torch.testing.assert_close(found, torch.load(f"{case}.pt"), rtol=1e-4,
