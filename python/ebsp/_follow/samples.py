@@ -42,6 +42,8 @@ class Samples(abc.ABC):
             return
         likeness = (reading.site == last.site,
                     reading.loader.dataset is last.loader.dataset)
+        if all(likeness):  # each worker's Python frees it at another time
+            last.close()
         if any(likeness) and self._begin_epoch(reading) and all(likeness):
             self._go_on_with(reading)
 
