@@ -354,12 +354,12 @@ EOF
     [[ $stderr != *differs* ]]
 }
 
-# leaves_to_one POLICY CASE...
+# leaves_to_one POLICY CASE...: without the option its calls would be split.
 leaves_to_one() {
     export COUPLED=1
     alone "${@:2}"
-    expect 0 run -r run -n 2 -p "$1" --on-worker-loss abort -- \
-        "$python" -m unchanged "${@:2}"
+    expect 0 run -r run -n 2 -p "$1" --on-worker-loss abort \
+        --mini-batches whole -- "$python" -m unchanged "${@:2}"
     have_passed 2
     stderr_has 'one worker computes each mini-batch'
     stdout_has 'result: as the script alone'
@@ -381,7 +381,7 @@ leaves_to_one() {
     export COUPLED=1
     alone hugging_face
     touch crash-0-1
-    local command=(-p balance --on-worker-loss drop -- \
+    local command=(-p balance --on-worker-loss drop --mini-batches whole -- \
         "$python" -m unchanged hugging_face)
     expect 0 run -r run -n 2 "${command[@]}"
     have_passed 1

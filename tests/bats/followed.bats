@@ -33,7 +33,7 @@ is_shared() {
 # stops OPTION...: a run is stopped in its second epoch.
 stops() {
     touch pause
-    bg log ebsp run -r run -n 2 "$@" "${command[@]}"
+    bg log ebsp run -r run "$@" "${command[@]}"
     within 200 test -e paused
     kill -TERM "${pids[0]}"
     wait_for log "saving a checkpoint"
@@ -61,7 +61,7 @@ stops() {
 # bats test_tags=extra
 @test "a step that draws starts again with split calls, and a resume keeps them" {
     alone draws
-    stops
+    stops -n 2
     grep "$AGAIN the step draws random numbers" log
     expect 0 run --resume run
     equals_alone
@@ -91,17 +91,16 @@ stops() {
 # bats test_tags=slow
 @test "a resumed Trainer with split calls knows its best checkpoint" {
     alone stateful
-    stops
+    stops -n 2
     expect 0 run --resume run
     equals_alone
 }
 
 # bats test_tags=slow
-@test "a checkpoint of a trainer that was not split is resumed with split calls" {
-    alone coupled
-    stops --mini-batches whole
-    grep 'one worker computes each mini-batch' log
-    expect 0 run --resume run --mini-batches split
-    stdout_has 'equal to coupled'
-    is_shared
+@test "a checkpoint of a trainer that was cut is resumed with split calls" {
+    alone manual
+    stops -n 1 --mini-batches cut
+    expect 0 run --resume run -n 2 --mini-batches split
+    stdout_has 'equal to manual'
+    stdout_has 'split calls had about'
 }

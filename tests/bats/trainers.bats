@@ -340,9 +340,10 @@ subclass() {
 }
 
 # bats test_tags=slow
-@test "overrides that keep state get cut mini-batches, or are named" {
+@test "overrides that keep state get split calls or cut mini-batches, or are named" {
     subclass_alone Buffering
     subclass Buffering
+    subclass Buffering --mini-batches cut
     stderr_has "the trainer's _prepare_inputs keeps state"
     subclass Hiding
     stdout_has 'result: not checked'
