@@ -127,7 +127,7 @@ print(module.layer.weight.item(), file=open("weight", "w"))
 END
     "$python" ahead.py
     mv weight alone
-    expect 0 run -r run -n 1 -p balance -- "$python" ahead.py "$EBSP"
+    expect 0 run -r run -n 1 -p balance --mini-batches cut -- "$python" ahead.py "$EBSP"
     stdout_has "stopped: by ebsp ctl"
     expect 0 run --resume run
     have_same_weight weight alone

@@ -13,9 +13,8 @@ from . import lightning
 
 def _fit(own: Any, trainer: Any, /, *args: Any, **options: Any) -> Any:
     if _claim.may_join() and _process.is_lockstep():
-        from .strategy import Strategy
-        module = args[0] if args else options.get("model")
-        with Strategy.fitting(trainer, module):
+        from .strategy import join_fit
+        with join_fit(trainer, args[0] if args else options.get("model")):
             return own(trainer, *args, **options)
     if _claim.take():
         lightning.adapt_to_loop(trainer, _process.evaluates)

@@ -133,6 +133,12 @@ def change_class(strategy: Any, kind: type) -> None:
     strategy.__class__ = kind
 
 
+def keep_reduce(strategy: Any) -> None:
+    """The method outlasts a change of class. self.log fails if it is another
+    one than in the sanity check."""
+    strategy.reduce = strategy.reduce
+
+
 # ---- the loops ----
 
 def count_batches(trainer: Any, loader: Any) -> int | None:

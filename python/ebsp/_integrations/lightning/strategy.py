@@ -84,33 +84,20 @@ class Strategy(_Base):  # type: ignore[misc]
         self.prepare_lockstep([])  # the Trainer sets the devices
 
     @classmethod
-    @contextlib.contextmanager
-    def fitting(cls, trainer: Any, module: Any) -> Iterator[None]:
-        """In this context an unchanged script calls `fit`."""
-        strategy, package = trainer.strategy, lightning.find_package(trainer)
-        if not isinstance(strategy, package.strategies.SingleDeviceStrategy):
-            raise Error(f"the Trainer has a {type(strategy).__name__}, but a "
-                        'worker has one device: give it strategy="auto" and '
-                        "devices=1, or use `ebsp run --ddp`")
-        if not isinstance(strategy, cls):
-            if hasattr(module, "training_step") and following.is_due(
-                    can_test_cut=has_plain_steps(module)):
-                with _followed(trainer, optimizers=()):
-                    yield
-                return
-            _claim.take()
-            cls._take_over(strategy)
-        with strategy._fit:
-            yield
-        if isinstance(strategy, cls):
-            strategy._await_lead()
-
-    @classmethod
-    def _take_over(cls, strategy: Any) -> None:
+    def take_over(cls, strategy: Any) -> None:
         """Turns the strategy that a Trainer has into one of this class."""
         device = strategy.root_device
         lightning.change_class(strategy, _derive(cls, type(strategy)))
         cls.prepare_lockstep(strategy, [device])
+
+    @contextlib.contextmanager
+    def fitting(self) -> Iterator[None]:
+        """In this context an unchanged script calls `fit`."""
+        with self._fit:
+            yield
+        if self._run and self._has_ended:
+            self._run.ending.await_lead()
+            self._follow_lead()
 
     def _step_aside(self) -> None:
         """Only the loader or the optimizer has shown that there are no
@@ -121,8 +108,7 @@ class Strategy(_Base):  # type: ignore[misc]
         if self.global_rank != 0:  # its folders will stand for the lead's
             self.global_rank = 0
             lightning.begin_new_version(trainer, [])
-        # The sanity check has logged, and self.log fails if this changes.
-        vars(self)["reduce"] = self.reduce
+        lightning.keep_reduce(self)
         lightning.change_class(self, type(self).__bases__[-1])
 
     def prepare_lockstep(self, devices: list[torch.device]) -> None:
@@ -423,12 +409,6 @@ class Strategy(_Base):  # type: ignore[misc]
             sys.exit()
         return super().load_checkpoint(path, *args, **options)
 
-    def _await_lead(self) -> None:
-        """`fit` returns to an unchanged script."""
-        if self._run and self._has_ended:
-            self._run.ending.await_lead()
-            self._follow_lead()
-
     # ---- steps ----
 
     def batch_to_device(self, batch: Any, *args: Any, **options: Any) -> Any:
@@ -485,6 +465,7 @@ class Strategy(_Base):  # type: ignore[misc]
 
 
 def _followed(trainer: Any, optimizers: Any) -> ContextManager[None]:
+    """See following.followed."""
     lightning.set_rank(0)  # the drafts leave the files to the lead
     lightning.adapt_to_loop(trainer, _process.evaluates)
     return following.followed(optimizers)
@@ -507,3 +488,19 @@ def _prepare_in_turn(prepare_data: Any) -> None:
     downloads. Here each calls it, but one at a time."""
     with take_turn():
         prepare_data()
+
+
+def join_fit(trainer: Any, module: Any) -> ContextManager[None]:
+    """Returns the context in which an unchanged script calls `fit`."""
+    strategy, package = trainer.strategy, lightning.find_package(trainer)
+    if not isinstance(strategy, package.strategies.SingleDeviceStrategy):
+        raise Error(f"the Trainer has a {type(strategy).__name__}, but a "
+                    'worker has one device: give it strategy="auto" and '
+                    "devices=1, or use `ebsp run --ddp`")
+    if not isinstance(strategy, Strategy):
+        if hasattr(module, "training_step") and following.is_due(
+                can_test_cut=has_plain_steps(module)):
+            return _followed(trainer, optimizers=())
+        _claim.take()
+        Strategy.take_over(strategy)
+    return Strategy.fitting(strategy)
