@@ -29,7 +29,7 @@ struct running {
     bool reported; /* the training has begun */
     bool is_model_saved;
     enum program_mini_batches saved_way; /* with it */
-    struct buf earlier_job; /* see stored_job_replace */
+    struct buf earlier_job;              /* see stored_job_replace */
     uv_loop_t loop;
     uv_timer_t tick;
     struct flusher flusher;

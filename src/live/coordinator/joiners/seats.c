@@ -50,28 +50,27 @@ encode_join(const struct seat *s, struct buf *to, struct err *err)
     const struct joiners *all = s->joiner->all;
     const struct coordinator_config *c = &all->co->c;
     char here[] = ".";
-    struct join j = {.host = here,
-                     .port = all->roster->advertised.port,
-                     .rank = s->slot->rank,
-                     .life = s->life,
-                     .threads = c->job->threads,
-                     .push_data = c->data || c->models,
-                     .data_hash = c->data ? c->data->hash : 0,
-                     .job_dir = here,
-                     .job = all->job.data,
-                     .served = c->servers > 0,
-                     .echo = c->echo,
-                     .pace_ms = c->emulation->pace_ms,
-                     .seed = c->job->seed,
-                     .is_policy_open = c->is_policy_open,
-                     .has_limits = c->job->program.max_batch.text ||
-                                   c->job->program.host_max_batch.text,
-                     .expects_local_steps = c->job->program.expects_local_steps,
-                     .splits_calls =
-                         c->job->program.mini_batches == PROGRAM_SPLIT,
-                     .script_seeds = c->script_seeds,
-                     .age_ms =
-                         (double)(clock_now_ns() - c->log->start_ns) / 1e6};
+    struct join j = {
+        .host = here,
+        .port = all->roster->advertised.port,
+        .rank = s->slot->rank,
+        .life = s->life,
+        .threads = c->job->threads,
+        .push_data = c->data || c->models,
+        .data_hash = c->data ? c->data->hash : 0,
+        .job_dir = here,
+        .job = all->job.data,
+        .served = c->servers > 0,
+        .echo = c->echo,
+        .pace_ms = c->emulation->pace_ms,
+        .seed = c->job->seed,
+        .is_policy_open = c->is_policy_open,
+        .has_limits = c->job->program.max_batch.text ||
+                      c->job->program.host_max_batch.text,
+        .expects_local_steps = c->job->program.expects_local_steps,
+        .splits_calls = c->job->program.mini_batches == PROGRAM_SPLIT,
+        .script_seeds = c->script_seeds,
+        .age_ms = (double)(clock_now_ns() - c->log->start_ns) / 1e6};
     int r;
 
     if (emulation_get(c->emulation, j.rank, &j.slow, &j.net, err) != 0)
