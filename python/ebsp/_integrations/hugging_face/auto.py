@@ -8,10 +8,26 @@ from ... import _claim, _process
 from . import transformers
 
 
+def _train(own: Any, trainer: Any, /, *args: Any, **options: Any) -> Any:
+    if _claim.may_join() and _process.is_lockstep() and _is_followed(trainer):
+        from .. import following
+        transformers.leave_to_lead(trainer, _process.evaluates)
+        with following.followed(transformers.list_optimizers(trainer)):
+            return own(trainer, *args, **options)
+    if _claim.take():
+        _join(trainer)
+    return own(trainer, *args, **options)
+
+
+def _is_followed(trainer: Any) -> bool:
+    from .. import following
+    from . import transformers4
+    return not transformers4.is_too_old(trainer) and following.is_due(
+        can_test_cut=not transformers.keeps_state_between_passes(trainer))
+
+
 def _join(trainer: Any) -> None:
     from . import transformers4
-    if not _claim.take():
-        return
     is_too_old = transformers4.is_too_old(trainer)
     if _process.is_lockstep() and not is_too_old:
         from . import adapter
@@ -25,4 +41,4 @@ def _join(trainer: Any) -> None:
 
 def install(module: Any) -> None:
     if _claim.may_join():
-        transformers.watch_trainings(module, _join)
+        transformers.wrap_trainings(module, _train)

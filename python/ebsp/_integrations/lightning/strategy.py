@@ -6,11 +6,11 @@ import contextlib
 import functools
 import os
 import sys
-from typing import TYPE_CHECKING, Any, Callable, Iterator
+from typing import TYPE_CHECKING, Any, Callable, ContextManager, Iterator
 
 import torch
 
-from ... import _abi, _process
+from ... import _abi, _claim, _process
 from ..._data.torch.loaders import find_original, make_proxy
 from ..._error import PACKAGE, Error
 from ..._group.group import Group
@@ -25,9 +25,10 @@ from ..._objects import has_state
 from ..._patch import names
 from ..._proof import finding, tensors
 from ..._turns import take_turn
+from .. import following
 from . import evaluation, lightning
 from .metrics import MetricsWatch
-from .windows import Turns, has_windows, log_at_once
+from .windows import Turns, has_plain_steps, has_windows, log_at_once
 
 # The base of a strategy is known only when one is made, because each of
 # Lightning's two packages accepts only its own.
@@ -83,18 +84,32 @@ class Strategy(_Base):  # type: ignore[misc]
         self.prepare_lockstep([])  # the Trainer sets the devices
 
     @classmethod
-    def take_over(cls, trainer: Any) -> None:
+    def take_over(cls, strategy: Any) -> None:
         """Turns the strategy that a Trainer has into one of this class."""
-        strategy, package = trainer.strategy, lightning.find_package(trainer)
-        if isinstance(strategy, cls):
-            return
-        if not isinstance(strategy, package.strategies.SingleDeviceStrategy):
-            raise Error(f"the Trainer has a {type(strategy).__name__}, but a "
-                        'worker has one device: give it strategy="auto" and '
-                        "devices=1, or use `ebsp run --ddp`")
         device = strategy.root_device
         lightning.change_class(strategy, _derive(cls, type(strategy)))
         cls.prepare_lockstep(strategy, [device])
+
+    @contextlib.contextmanager
+    def fitting(self) -> Iterator[None]:
+        """In this context an unchanged script calls `fit`."""
+        with self._fit:
+            yield
+        if self._run and self._has_ended:
+            self._run.ending.await_lead()
+            self._follow_lead()
+
+    def _step_aside(self) -> None:
+        """Only the loader or the optimizer has shown that there are no
+        windows. The Trainer gets its own strategy back."""
+        trainer = self.lightning_module.trainer
+        self._fit.close()
+        self._fit.enter_context(_followed(trainer, self.optimizers))
+        if self.global_rank != 0:  # its folders will stand for the lead's
+            self.global_rank = 0
+            lightning.begin_new_version(trainer, [])
+        lightning.keep_reduce(self)
+        lightning.change_class(self, type(self).__bases__[-1])
 
     def prepare_lockstep(self, devices: list[torch.device]) -> None:
         self.parallel_devices = devices
@@ -188,12 +203,17 @@ class Strategy(_Base):  # type: ignore[misc]
     def process_dataloader(self, dataloader: Any) -> Any:
         """Lightning may ask before it has the optimizers, so the run is joined
         only when the training begins or the first mini-batch is read."""
-        if _process.is_alone() or not self.lightning_module.trainer.training:
+        module = self.lightning_module
+        if _process.is_alone() or not module.trainer.training:
             return dataloader
         if self._is_new:
             raise Error("ebsp cuts one training loader at a time: combine the "
                         "data sets instead of their loaders")
         self._loader = dataloader = find_original(dataloader)
+        if not (self._run or _process.is_in_tuner()) and following.is_due(
+                can_test_cut=has_windows(module, self._count_batches())):
+            self._step_aside()
+            return dataloader
         self._is_new = True
         if self._run:
             self._joined = self._run.take_loader(dataloader)
@@ -389,12 +409,6 @@ class Strategy(_Base):  # type: ignore[misc]
             sys.exit()
         return super().load_checkpoint(path, *args, **options)
 
-    def await_lead(self) -> None:
-        """`fit` returns to an unchanged script."""
-        if self._run and self._has_ended:
-            self._run.ending.await_lead()
-            self._follow_lead()
-
     # ---- steps ----
 
     def batch_to_device(self, batch: Any, *args: Any, **options: Any) -> Any:
@@ -450,6 +464,13 @@ class Strategy(_Base):  # type: ignore[misc]
                                     self._run.evaluation)
 
 
+def _followed(trainer: Any, optimizers: Any) -> ContextManager[None]:
+    """See following.followed."""
+    lightning.set_rank(0)  # the drafts leave the files to the lead
+    lightning.adapt_to_loop(trainer, _process.evaluates)
+    return following.followed(optimizers)
+
+
 def _is_first_member(run: TorchRun) -> bool:
     """Whether this worker has entered without taking a state."""
     return run.group.is_member and not run.membership.state
@@ -467,3 +488,19 @@ def _prepare_in_turn(prepare_data: Any) -> None:
     downloads. Here each calls it, but one at a time."""
     with take_turn():
         prepare_data()
+
+
+def join_fit(trainer: Any, module: Any) -> ContextManager[None]:
+    """Returns the context in which an unchanged script calls `fit`."""
+    strategy, package = trainer.strategy, lightning.find_package(trainer)
+    if not isinstance(strategy, package.strategies.SingleDeviceStrategy):
+        raise Error(f"the Trainer has a {type(strategy).__name__}, but a "
+                    'worker has one device: give it strategy="auto" and '
+                    "devices=1, or use `ebsp run --ddp`")
+    if not isinstance(strategy, Strategy):
+        if hasattr(module, "training_step") and following.is_due(
+                can_test_cut=has_plain_steps(module)):
+            return _followed(trainer, optimizers=())
+        _claim.take()
+        Strategy.take_over(strategy)
+    return Strategy.fitting(strategy)
