@@ -177,6 +177,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_host/login.py \
 	python/ebsp/_host/variables.py \
 	python/ebsp/_integrations/__init__.py \
+	python/ebsp/_integrations/following.py \
 	python/ebsp/_integrations/hugging_face/__init__.py \
 	python/ebsp/_integrations/hugging_face/adapter.py \
 	python/ebsp/_integrations/hugging_face/auto.py \

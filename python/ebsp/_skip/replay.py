@@ -76,6 +76,7 @@ class Replay:
         place = state.get("skipping", {})
         if not place:  # its generators may be from before the epoch's order
             state["generators"] = None
+            state["replica"]["keep"] = []  # the replay rebuilds a trainer
         self._last_step = place.get("steps", sum(state["replica"]["steps"]))
         self.aim_at(0 if state["final"] else place.get("batch", 0),
                     place.get("order", {}))
