@@ -26,6 +26,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_checks/datasets.py \
 	python/ebsp/_checks/listeners.py \
 	python/ebsp/_checks/torch/__init__.py \
+	python/ebsp/_checks/torch/buffers.py \
 	python/ebsp/_checks/torch/bystanders.py \
 	python/ebsp/_checks/torch/conditions.py \
 	python/ebsp/_checks/torch/cut_tests.py \
@@ -344,6 +345,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_state/replica.py \
 	python/ebsp/_state/torch/__init__.py \
 	python/ebsp/_state/torch/anatomy.py \
+	python/ebsp/_state/torch/buffers.py \
 	python/ebsp/_state/torch/changes.py \
 	python/ebsp/_state/torch/checksums.py \
 	python/ebsp/_state/torch/constants.py \

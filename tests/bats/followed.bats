@@ -79,6 +79,15 @@ stops() {
     json_true run/summary.json '.workers_lost == 1'
 }
 
+# bats test_tags=extra
+@test "a trainer starts again if its whole mini-batches change a buffer" {
+    alone spectral
+    expect 0 run -r run -n 2 "${command[@]}"
+    stderr_has "$AGAIN training changes the buffer \"network.0.weight_u\""
+    equals_alone
+    is_shared
+}
+
 # bats test_tags=slow
 @test "Lightning outlives its lead, too" {
     alone manual

@@ -68,9 +68,9 @@ generate() {
 }
 
 # bats test_tags=extra
-@test "with whole mini-batches the verdict names spectral normalization" {
+@test "a trainer that accumulates keeps the power iterations of spectral normalization" {
     generate loop=lightning line=no_line step=accumulated model=spectral_norm
-    [[ $output == *"seed 1: different, and"*"apart from the power iterations"* ]]
+    [[ $output == *"seed 1: right, and"* ]]
 }
 
 # bats test_tags=extra

@@ -55,6 +55,8 @@ def with_lightning(case, folder):
             super().__init__()
             self.network = make_network()
             self.automatic_optimization = case != "manual"
+            if case == "spectral":
+                nn.utils.spectral_norm(self.network[0])
 
         def on_train_batch_start(self, *_):
             disturb(self.global_step)
@@ -84,6 +86,7 @@ def with_lightning(case, folder):
     trainer = lightning.Trainer(
         max_epochs=N_EPOCHS, accelerator="cpu", enable_progress_bar=False,
         enable_model_summary=False, log_every_n_steps=4,
+        accumulate_grad_batches=2 if case == "spectral" else 1,
         logger=lightning.pytorch.loggers.CSVLogger(folder),
         callbacks=[lightning.pytorch.callbacks.ModelCheckpoint(
             monitor="held_out")])

@@ -8,37 +8,12 @@ so its values are right when the members take them and begin to split calls.
 """
 from __future__ import annotations
 
-from typing import Any, Iterator
+from typing import Any
 
 from torch import Tensor
-from torch.nn import Module
 
 from .._lockstep.torch.run import TorchRun
-from .._patch import pytorch
-from .._state.torch.anatomy import is_dense
-from .._state.torch.table import fingerprint
-
-_STATISTICS = "running_mean", "running_var", "num_batches_tracked"
-
-
-def _list_slots(model: Module) -> Iterator[tuple[str, Any, str]]:
-    """Yields the name of each buffer, its holder, and its key there."""
-    for path, module in model.named_modules():
-        holder = pytorch.get_buffers(module)
-        exempt = _STATISTICS if pytorch.has_running_statistics(module) else ()
-        for key, _ in holder.items():
-            if key not in exempt:
-                name = pytorch.plain_name(f"{path}.{key}".lstrip("."))
-                yield name, holder, key
-
-
-def _describe(x: Tensor | None, with_writes: bool) -> Any:
-    """Only the numbers show a write through `data`. The count of writes also
-    shows one that has no effect yet."""
-    if x is None:
-        return None
-    return (x.shape, is_dense(x) and fingerprint(x), with_writes and (
-        id(x), x.is_inference() or pytorch.get_version(x)))
+from .._state.torch.buffers import describe_all, list_slots
 
 
 def _take(holder: Any, key: str, value: Tensor | None) -> None:
@@ -65,7 +40,7 @@ class Buffers:
         because splitting is then exact in any case."""
         if not self._before:
             self._is_early = is_early
-            self._before = self._describe_all()
+            self._before = describe_all(self._run.tensors.whole, self._is_early)
 
     def pause(self) -> None:
         """What follows is no training."""
@@ -76,13 +51,9 @@ class Buffers:
         """This worker has loaded a state."""
         self._before, self._found, self._heard = {}, set(), set()
 
-    def _describe_all(self) -> dict[str, Any]:
-        return {name: _describe(holder[key], self._is_early)
-                for name, holder, key in _list_slots(self._run.tensors.whole)}
-
     def _look(self) -> None:
         if before := self._before:
-            self._before = self._describe_all()
+            self._before = describe_all(self._run.tensors.whole, self._is_early)
             self._found |= {name for name, x in self._before.items()
                             if x != before.get(name)}
 
@@ -107,7 +78,7 @@ class Buffers:
         """Returns whether training changes a buffer. All members then have the
         lead's values. The lines behind a step come after its all-reduce, so
         the first windows end with a call of their own."""
-        is_due = self._is_early and any(_list_slots(self._run.tensors.whole))
+        is_due = self._is_early and any(list_slots(self._run.tensors.whole))
         self.pause()
         if is_due or self._heard or self._group.size == 1:
             self._heard.update(*self._group.try_gather(
@@ -121,7 +92,7 @@ class Buffers:
     def _take_from_lead(self) -> None:
         group = self._group
         slots = {name: (holder, key) for name, holder, key
-                 in _list_slots(self._run.tensors.whole)
+                 in list_slots(self._run.tensors.whole)
                  if name in self._heard}
         own = {name: holder[key] for name, (holder, key) in slots.items()}
         told = self._run.collectives.exchange("the lead's buffers",

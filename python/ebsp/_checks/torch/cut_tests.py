@@ -73,9 +73,8 @@ class CutTests(Listener):
             self._leave_untested(task.is_coupled)
             return
         may_stop = planner.plan.may_stop_cutting and window.may_become_whole()
-        may_start_again = (self._group.count_steps() < _FIRST_TESTS
-                           and planner.can_start_again()
-                           and cutter.can_hold(window.largest))
+        may_start_again = (planner.plan.may_stop_cutting
+                           and planner.can_start_again(window))
         if not cutter.has_stopped_cutting and self._take_turn(
                 window, task, may_stop):
             cause = self._find_cause(window, task, may_start_again)

@@ -6,6 +6,7 @@ from ..._group.events import Listener
 from ..._lockstep.torch.run import TorchRun
 from ..._skip.run import SkippingRun
 from ..datasets import Datasets
+from .buffers import ChangingBuffers
 from .bystanders import Bystanders
 from .cut_tests import CutTests
 from .partial import PartialGradients
@@ -19,5 +20,6 @@ def make_listeners(run: TorchRun) -> list[Listener]:
     strangers = Strangers(run.group, run.tensors.trained)
     if isinstance(run, SkippingRun):
         return [datasets, strangers, SkippingVerdict(run), Bystanders(run)]
-    return [datasets, strangers, Verdict(run), CutTests(run, datasets),
-            Bystanders(run), PartialGradients(run.group, run.stepping)]
+    return [datasets, strangers, Verdict(run), ChangingBuffers(run),
+            CutTests(run, datasets), Bystanders(run),
+            PartialGradients(run.group, run.stepping)]

@@ -22,6 +22,8 @@ from ..._membership.rescue import Undo
 from ..._patch import names
 from .run import TorchRun, start
 
+_EARLY_STEPS = 3  # within which a run may begin anew
+
 
 class Record:
     """The counts and callbacks of a trainer, as an object for `keep=`."""
@@ -101,10 +103,13 @@ class Planner:
         assert run.windowing
         return run.windowing.iterate(self.plan, skip)
 
-    def can_start_again(self) -> bool:
+    def can_start_again(self, window: Window) -> bool:
         """Whether the run could still begin anew with split calls."""
-        return (may_split() and _process.get_mini_batches() == "auto"
-                and self.plan.may_stop_cutting and _process.workers() > 1
+        group = self._run.group
+        return (group.count_steps() < _EARLY_STEPS and may_split()
+                and _process.get_mini_batches() == "auto"
+                and _process.workers() > 1
+                and group.cutter.can_hold(window.largest)
                 and not (_process.expects_local_steps()
                          or _process.has_left_training()))
 

@@ -6,6 +6,7 @@
     replica.py    the state for newcomers and checkpoints
     objects.py    the part of it that optimizers and objects give
     constants.py  the part of it that every worker loads itself
+    buffers.py    describes the buffers, to see which training changes
     checksums.py  tells whether these have changed, or differ
     wrappers.py   optimizers that have others inside
     settings.py   those in which a resumed script departs from the run

@@ -1,0 +1,40 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Describes the buffers that a run cannot compose from those of its workers,
+which are all but the running statistics."""
+from __future__ import annotations
+
+from typing import Any, Iterator
+
+from torch import Tensor
+from torch.nn import Module
+
+from ..._patch import pytorch
+from .anatomy import is_dense
+from .table import fingerprint
+
+_STATISTICS = "running_mean", "running_var", "num_batches_tracked"
+
+
+def list_slots(model: Module) -> Iterator[tuple[str, Any, str]]:
+    """Yields the name of each buffer, its holder, and its key there."""
+    for path, module in model.named_modules():
+        holder = pytorch.get_buffers(module)
+        exempt = _STATISTICS if pytorch.has_running_statistics(module) else ()
+        for key, _ in holder.items():
+            if key not in exempt:
+                name = pytorch.plain_name(f"{path}.{key}".lstrip("."))
+                yield name, holder, key
+
+
+def _describe(x: Tensor | None, with_writes: bool) -> Any:
+    """Only the numbers show a write through `data`. The count of writes also
+    shows one that has no effect yet."""
+    if x is None:
+        return None
+    return (x.shape, is_dense(x) and fingerprint(x), with_writes and (
+        id(x), x.is_inference() or pytorch.get_version(x)))
+
+
+def describe_all(model: Module, with_writes: bool) -> dict[str, Any]:
+    return {name: _describe(holder[key], with_writes)
+            for name, holder, key in list_slots(model)}
