@@ -22,8 +22,12 @@ def _train(own: Any, trainer: Any, /, *args: Any, **options: Any) -> Any:
 def _is_followed(trainer: Any) -> bool:
     from .. import following
     from . import transformers4
-    return not transformers4.is_too_old(trainer) and following.is_due(
-        can_test_cut=not transformers.keeps_state_between_passes(trainer))
+    try:
+        keeps_state = transformers.keeps_state_between_passes(trainer)
+    except AttributeError:  # the adapter names what such a Trainer lacks
+        return False
+    return (not transformers4.is_too_old(trainer)
+            and following.is_due(can_test_cut=not keeps_state))
 
 
 def _join(trainer: Any) -> None:
