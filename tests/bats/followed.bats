@@ -88,6 +88,14 @@ stops() {
     is_shared
 }
 
+# bats test_tags=extra
+@test "so it does after any other difference in its first steps" {
+    alone penalty
+    expect 0 run -r run -n 2 "${command[@]}"
+    stderr_has "$AGAIN a BatchNorm has lacked the other shares"
+    equals_alone
+}
+
 # bats test_tags=slow
 @test "Lightning outlives its lead, too" {
     alone manual

@@ -57,6 +57,8 @@ def with_lightning(case, folder):
             self.automatic_optimization = case != "manual"
             if case == "spectral":
                 nn.utils.spectral_norm(self.network[0])
+            if case == "penalty":
+                self.network.insert(1, nn.BatchNorm1d(16))
 
         def on_train_batch_start(self, *_):
             disturb(self.global_step)
@@ -64,7 +66,13 @@ def with_lightning(case, folder):
         def training_step(self, x):
             if case == "draws":
                 x = x[torch.randint(len(x), [BATCH])]
-            loss = coupled_loss(self.network, x)
+            loss = (self.network(x).square().mean() if case == "penalty"
+                    else coupled_loss(self.network, x))
+            if case == "penalty":
+                slope, = torch.autograd.grad(
+                    self.network(x.requires_grad_()).square().sum(), x,
+                    create_graph=True)
+                loss = loss + slope.square().mean() / 10
             self.log("loss", loss)
             if case == "manual":
                 self.optimizers().zero_grad()

@@ -101,6 +101,7 @@ class Group:
         self._take_early: Callable[[int], bool] | None = None
         self._on_taking_lead: list[Callable[[], None]] = []
         self._on_bad_share: Callable[[], None] = lambda: None
+        self._on_differing: Callable[[str], None] = lambda cause: None
         self._on_splitting: Callable[[], None] = lambda: None
         self._on_abandoning: Callable[[int, bool], None] = lambda *_: None
         self._has_pushed = False  # in the last call
@@ -163,6 +164,10 @@ class Group:
 
     def call_on_taking_lead(self, callback: Callable[[], None]) -> None:
         self._on_taking_lead.append(callback)
+
+    def call_on_differing(self, callback: Callable[[str], None]) -> None:
+        """It gets the cause before `differ` reports that, and may avoid it."""
+        self._on_differing = callback
 
     def call_on_splitting(self, callback: Callable[[], None]) -> None:
         """This process is about to end; see start_splitting."""
@@ -408,6 +413,7 @@ class Group:
         """The run does not train what the script trains alone. It warns now,
         and its summary names the cause. `cause` is a short clause that can
         follow "because", and `advice` a line or an option that helps."""
+        self._on_differing(cause)
         self.judge(_abi.REPORT_DIFFERENT, cause)
         model = "torchrun's model" if self._is_ddp else "the script alone"
         self.warn(f"the result differs from {model}, because "

@@ -23,7 +23,7 @@ class ChangingBuffers(Listener):
 
     def on_trainer_pass(self, planner: Planner, window: Window,
                         task: Task) -> None:
-        if not planner.can_start_again(window):
+        if not planner.can_start_again():
             return
         now = describe_all(self._run.tensors.whole, with_writes=False)
         changed = {name for name, x in now.items()

@@ -74,7 +74,7 @@ class CutTests(Listener):
             return
         may_stop = planner.plan.may_stop_cutting and window.may_become_whole()
         may_start_again = (planner.plan.may_stop_cutting
-                           and planner.can_start_again(window))
+                           and planner.can_start_again())
         if not cutter.has_stopped_cutting and self._take_turn(
                 window, task, may_stop):
             cause = self._find_cause(window, task, may_start_again)

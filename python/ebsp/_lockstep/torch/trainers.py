@@ -88,6 +88,8 @@ class Planner:
         self._run = run
         self.plan = Plan(1)
         self.needs_cut = False
+        self._largest = 0  # mini-batch of the present window, in samples
+        run.group.call_on_differing(self._avoid_difference)
 
     def iterate(self, size: int, end: int, skip: int = 0,
                 needs_cut: bool = False,
@@ -103,18 +105,24 @@ class Planner:
         assert run.windowing
         return run.windowing.iterate(self.plan, skip)
 
-    def can_start_again(self, window: Window) -> bool:
+    def can_start_again(self) -> bool:
         """Whether the run could still begin anew with split calls."""
         group = self._run.group
         return (group.count_steps() < _EARLY_STEPS and may_split()
                 and _process.get_mini_batches() == "auto"
                 and _process.workers() > 1
-                and group.cutter.can_hold(window.largest)
+                and group.cutter.can_hold(self._largest)
                 and not (_process.expects_local_steps()
                          or _process.has_left_training()))
 
+    def _avoid_difference(self, cause: str) -> None:
+        """With split calls the lead's script computes what it does alone."""
+        if self.can_start_again() and not _process.is_resumed():
+            self._run.group.start_splitting(cause)
+
     def begin_pass(self, window: Window, task: Task) -> Any:
         """Comes before each pass, and returns its rows."""
+        self._largest = window.largest
         for listener in self._run.listeners:
             listener.on_trainer_pass(self, window, task)
         return task.batch
