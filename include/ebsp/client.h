@@ -520,8 +520,7 @@ struct ebsp_member {
 #define EBSP_RESULT_NO_SINGLES 8192u
 #define EBSP_RESULT_NO_SLICES  16384u
 #define EBSP_RESULT_NO_CUTS    32768u
-/* Since 1.18.  The job has "mini_batches": "split".  A member whose process has
- * begun before that (EBSP_REPORT_SPLITS) reports TOO_FAR, and exits. */
+/* Since 1.18.  The job splits calls, so a member that cuts reports TOO_FAR. */
 #define EBSP_RESULT_SPLITS 67108864u
 /* Since 1.11.  The run plans windows: see ebsp_tell_passes. */
 #define EBSP_RESULT_PLANS 65536u
@@ -763,8 +762,7 @@ enum {
     EBSP_REPORT_STATE_SIZE = 17
 };
 
-/* Since 1.18, a flag in `samples` of WARNING.  The text says why the workers
- * share little, and what helps.  The last lines of the run repeat it. */
+/* Since 1.18, a flag in `samples` of WARNING: it says why little is shared. */
 #define EBSP_WARNING_OBSTACLE 1u
 
 /* Since 1.10, a flag in `samples` of UNCHECKED and WATCHED.  "ebsp check"

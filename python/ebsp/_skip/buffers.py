@@ -29,7 +29,7 @@ def _take(holder: Any, key: str, value: Tensor | None) -> None:
 
 class Buffers:
     def __init__(self, run: TorchRun) -> None:
-        self._run, self._group = run, run.group
+        self._run, self._group, self._model = run, run.group, run.tensors.whole
         self._before: dict[str, Any] = {}  # is empty unless it watches
         self._is_early = False
         self._found: set[str] = set()  # by this member
@@ -40,7 +40,7 @@ class Buffers:
         because splitting is then exact in any case."""
         if not self._before:
             self._is_early = is_early
-            self._before = describe_all(self._run.tensors.whole, self._is_early)
+            self._before = describe_all(self._model, self._is_early)
 
     def pause(self) -> None:
         """What follows is no training."""
@@ -53,7 +53,7 @@ class Buffers:
 
     def _look(self) -> None:
         if before := self._before:
-            self._before = describe_all(self._run.tensors.whole, self._is_early)
+            self._before = describe_all(self._model, self._is_early)
             self._found |= {name for name, x in self._before.items()
                             if x != before.get(name)}
 
@@ -78,7 +78,7 @@ class Buffers:
         """Returns whether training changes a buffer. All members then have the
         lead's values. The lines behind a step come after its all-reduce, so
         the first windows end with a call of their own."""
-        is_due = self._is_early and any(list_slots(self._run.tensors.whole))
+        is_due = self._is_early and any(list_slots(self._model))
         self.pause()
         if is_due or self._heard or self._group.size == 1:
             self._heard.update(*self._group.try_gather(
@@ -92,7 +92,7 @@ class Buffers:
     def _take_from_lead(self) -> None:
         group = self._group
         slots = {name: (holder, key) for name, holder, key
-                 in list_slots(self._run.tensors.whole)
+                 in list_slots(self._model)
                  if name in self._heard}
         own = {name: holder[key] for name, (holder, key) in slots.items()}
         told = self._run.collectives.exchange("the lead's buffers",

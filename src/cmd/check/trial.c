@@ -65,6 +65,7 @@ exec_run(const struct check *c, const struct check_options *o, const char *dir)
                                 "--"};
     size_t n_command = 0, n;
     const char **argv;
+    int nothing;
 
     while (o->program.argv[n_command])
         n_command++;
@@ -78,8 +79,9 @@ exec_run(const struct check *c, const struct check_options *o, const char *dir)
     n = append(argv, n, policy, !c->job.program.is_lockstep);
     n = append(argv, n, tail, ARRAY_LEN(tail));
     append(argv, n, (const char *const *)o->program.argv, n_command);
-    subprocess_exec("/proc/self/exe", argv, -1,
-                    open("/dev/null", O_WRONLY | O_CLOEXEC), -1);
+    nothing = open("/dev/null", O_WRONLY | O_CLOEXEC);
+    subprocess_exec("/proc/self/exe", argv, -1, nothing, -1);
+    close(nothing);
     mem_free(argv);
 }
 
