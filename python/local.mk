@@ -35,6 +35,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_checks/torch/noise.py \
 	python/ebsp/_checks/torch/norms.py \
 	python/ebsp/_checks/torch/partial.py \
+	python/ebsp/_checks/torch/rows.py \
 	python/ebsp/_checks/torch/skipped.py \
 	python/ebsp/_checks/torch/strangers.py \
 	python/ebsp/_checks/torch/verdict.py \

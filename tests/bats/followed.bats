@@ -96,6 +96,15 @@ stops() {
     equals_alone
 }
 
+# bats test_tags=extra
+@test "a trainer shares the rows of a single sample" {
+    alone series
+    expect 0 run -r run -n 2 "${command[@]}"
+    stderr_has "$AGAIN a mini-batch has one sample"
+    equals_alone
+    is_shared
+}
+
 # bats test_tags=slow
 @test "Lightning outlives its lead, too" {
     alone manual

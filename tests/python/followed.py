@@ -64,6 +64,7 @@ def with_lightning(case, folder):
             disturb(self.global_step)
 
         def training_step(self, x):
+            x = x.flatten(0, -2)  # a series has many rows
             if case == "draws":
                 x = x[torch.randint(len(x), [BATCH])]
             loss = (self.network(x).square().mean() if case == "penalty"
@@ -90,6 +91,7 @@ def with_lightning(case, folder):
 
     module, samples = Module(), torch.randn(N_SAMPLES, 4)
     loader = (DataLoader(Stream(samples), BATCH) if case == "stream"
+              else DataLoader(samples.view(-1, BATCH, 4)) if case == "series"
               else DataLoader(samples, BATCH, shuffle=True))
     trainer = lightning.Trainer(
         max_epochs=N_EPOCHS, accelerator="cpu", enable_progress_bar=False,

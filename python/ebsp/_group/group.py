@@ -481,7 +481,7 @@ class Group:
         first of them needs a cause."""
         self._on_splitting()
         self.client.report(_abi.REPORT_SPLITS, cause)
-        self.start_again("the run splits the calls of this worker's script")
+        self.start_again("the run chooses split calls for this script")
 
     def fail(self, text: str) -> NoReturn:
         """Raises an error that ends the run, because it would recur."""

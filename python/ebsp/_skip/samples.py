@@ -162,7 +162,9 @@ class Samples(samples.Samples):
             self._lag = 0
         self._advance(True, False)
         self._enter_epoch()
-        rows = rows or max((x.size for x in readings.list_new()), default=0)
+        loaded = [x.size for x in readings.list_new()]
+        if not rows or len(loaded) == 1 < loaded[0]:  # a sample may have rows
+            rows = max(loaded, default=0)
         size = pending.popleft() if pending else rows
         self._begin(size or self._loop.size, may_keep=not self._template
                     or self._lag > 0 or not self._training)

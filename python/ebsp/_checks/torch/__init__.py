@@ -11,6 +11,7 @@
     noise.py       the random numbers that differ from those of the script
                    alone
     buffers.py     finds a buffer that a trainer's first passes change
+    rows.py        finds that a trainer's single sample has many rows
     cut_tests.py   when a trainer tests the cut, and what the run then says
     exact.py       makes the passes of that test
     conditions.py  makes these passes comparable

@@ -10,6 +10,7 @@ from .buffers import ChangingBuffers
 from .bystanders import Bystanders
 from .cut_tests import CutTests
 from .partial import PartialGradients
+from .rows import RowsOfSamples
 from .skipped import SkippingVerdict
 from .strangers import Strangers
 from .verdict import Verdict
@@ -21,5 +22,5 @@ def make_listeners(run: TorchRun) -> list[Listener]:
     if isinstance(run, SkippingRun):
         return [datasets, strangers, SkippingVerdict(run), Bystanders(run)]
     return [datasets, strangers, Verdict(run), ChangingBuffers(run),
-            CutTests(run, datasets), Bystanders(run),
+            CutTests(run, datasets), RowsOfSamples(run), Bystanders(run),
             PartialGradients(run.group, run.stepping)]

@@ -198,7 +198,7 @@ go_back_to_checkpoint(struct coordinator *co, const char *path,
     if (co->lockstep->starts_again) {
         str_printf(cause, sizeof cause, "%s, so all start again",
                    co->lockstep->avoided ? "a worker has failed on its share"
-                                         : "the cut has failed its test");
+                                         : "the workers will split calls");
         start = "its start";
     } else if (has_resting_worker(co)) {
         str_printf(
