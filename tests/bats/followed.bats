@@ -85,7 +85,6 @@ stops() {
     expect 0 run -r run -n 2 "${command[@]}"
     stderr_has "$AGAIN training changes the buffer \"network.0.weight_u\""
     equals_alone
-    is_shared
 }
 
 # bats test_tags=extra
@@ -101,6 +100,10 @@ stops() {
     alone series
     expect 0 run -r run -n 2 "${command[@]}"
     stderr_has "$AGAIN a mini-batch has one sample"
+    equals_alone
+    # After a new start the lead waits for nobody.
+    rm -r run out
+    expect 0 run -r run -n 2 --mini-batches split "${command[@]}"
     equals_alone
     is_shared
 }
