@@ -352,7 +352,8 @@ def prepared(size=2, n=4):
 def late():
     """It begins to accumulate after its calls were split."""
     model, opt = make()
-    for i, (x, y) in enumerate(load(4)):
+    loader = load(4)
+    for i, (x, y) in enumerate(x for _ in range(EPOCHS) for x in loader):
         F.cross_entropy(model(x), y).backward()
         if i < 8 or i % 4 == 3:
             opt.step()
