@@ -19,7 +19,7 @@ _IDLE_AFTER = 3  # mini-batches in a row without a call that can be split
 _TOLD_AT = 7  # mini-batches, after which the run says that it gains nothing
 _SHORT_NS = 1e7  # a shorter time in each mini-batch is not worth a warning
 _SMALL_PART, _SMALL_GAIN = 0.25, 1.1
-_CUT = "run with --mini-batches cut, if `ebsp check` accepts that"
+_CUT = "run with --mini-batches cut if `ebsp check` agrees"
 _OTHER_DATA = "the workers have other data, which are too large to send"
 _NO_CALL = ("the program computes in compiled functions, in checkpoints, or "
             "outside of modules with parameters")
