@@ -257,6 +257,24 @@ has_size() { [ "$(stat -c %s "$2")" -eq "$1" ]; }
     is_whole
 }
 
+# bats test_tags=extra
+@test "without locks the slower process leaves the set of the faster in place" {
+    local library=$EBSP_BUILDDIR/tests/tools/nolocks.so
+    local fetching=(env LD_PRELOAD="$(sanitizer_runtime) $library" "$EBSP" data fetch
+        --sha256 "$sum" --timeout 1 "$url/stall/data.bin")
+    [ -e "$library" ] || skip "needs: make tests/tools/nolocks.so"
+    bg slower "${fetching[@]}"
+    within 20 grep -q stall requests
+    kill -STOP "${pids[-1]}"
+    "${fetching[@]}"
+    ln "$sets/data.bin/data.bin" in-use
+    kill -CONT "${pids[-1]}"
+    finish "${pids[-1]}"
+    [ "$status" -eq 0 ]
+    [ in-use -ef "$sets/data.bin/data.bin" ]
+    is_whole
+}
+
 @test "archives are unpacked, without the folder around all" {
     archive flowers.zip flowers/rose/1.jpg "flowers/Gänseblümchen/2 b.jpg" \
         __MACOSX/flowers/._rose

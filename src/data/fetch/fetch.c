@@ -37,6 +37,7 @@ struct place {
     char *path;        /* the folder of the set */
     char *part, *done; /* .NAME.part and "set" in it */
     int lock;
+    bool was_there; /* that folder, before the download */
 };
 
 /* ---- one process at a time ----------------------------------------------- */
@@ -240,14 +241,15 @@ is_same_address(const char *origin, const char *was)
 /* 1: whole; 0: absent, damaged or with another sum; -1: something else has this
  * name. */
 static int
-look_at(const struct place *p, const char *origin, struct err *err)
+look_at(struct place *p, const char *origin, struct err *err)
 {
     struct err why = ERR_INIT;
     char *was;
     size_t n;
     int r = 0;
 
-    if (!fs_exists(p->path))
+    p->was_there = fs_exists(p->path);
+    if (!p->was_there)
         return 0;
     was = sums_from(p->path);
     if (!was || !is_same_address(origin, was))
@@ -264,12 +266,13 @@ look_at(const struct place *p, const char *origin, struct err *err)
     return r;
 }
 
+/* Without locks another process may have been faster, and use its set. */
 static int
 put_in_place(const struct place *p, const char *origin, struct err *err)
 {
-    if (sums_write(p->done, origin, err) != 0 || fs_remove(p->path, err) != 0)
+    if (sums_write(p->done, origin, err) != 0 ||
+        (p->was_there && fs_remove(p->path, err) != 0))
         return -1;
-    /* Without locks another process may have been faster. */
     if (rename(p->done, p->path) != 0 && errno != ENOTEMPTY && errno != EEXIST)
         return err_errno(err, "%s", p->path);
     return fs_remove(p->part, err);
