@@ -66,6 +66,21 @@ goes_on() {
     done
 }
 
+# bats test_tags=extra,alone
+@test "the lead waits for a worker that replays no faster than it trains" {
+    export EPOCHS=24 GATE=$BATS_TEST_TMPDIR/go
+    EPOCHS=1 alone pausing
+    unset EBSP_TEST_START_WITH_ALL
+    PLACE=start bg log ebsp run -r run -n 2 "${linked[@]}" "${command[@]}"
+    run=$!
+    while_running has_had 0 push 20
+    touch "$GATE"
+    finish "$run"
+    [ "$status" -eq 0 ]
+    has_pushed_since 0
+    run -1 grep 'the others go on without worker 1' run/log
+}
+
 # bats test_tags=extra
 @test "a worker that comes while a resumed lead replays need not wait for its end" {
     prepare accumulating

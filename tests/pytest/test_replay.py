@@ -14,7 +14,8 @@ ASKS, SOON, WAIT = _abi.COLLECT_PREPARES, _abi.COLLECT_IF_SOON, 0
 
 @pytest.mark.parametrize("laps, expected", [
     ([8, 4, 2, 0.5], [ASKS, ASKS, ASKS, SOON]), ([8, 7], [ASKS, WAIT]),
-    ([2, 5], [ASKS, WAIT]), ([100, 100], [ASKS, ASKS])])
+    ([4, 5, 5], [ASKS, WAIT, ASKS]), ([2, 5], [ASKS, ASKS]),
+    ([100, 100], [ASKS, ASKS])])
 def test_they_wait_for_one_that_comes_no_closer(monkeypatch, laps, expected):
     """In each lap it replays the steps that they have made in the last one."""
     run, now = Mock(), 1.0

@@ -28,7 +28,7 @@ def linger(place):
         time.sleep(0.01)
 
 
-def accumulating(n=4):
+def accumulating(n=4, pause=0):
     """Only the lead draws a random number after an epoch, and thus changes the
     order of the next. A step may span two epochs. With a small eps, BatchNorm
     on two samples would amplify rounding."""
@@ -40,6 +40,7 @@ def accumulating(n=4):
     for _ in range(EPOCHS):
         model.train()
         for x, y in loader:
+            time.sleep(pause)
             (F.cross_entropy(model(x), y) / n).backward()
             if (seen := seen + 1) % n == 0:
                 opt.step()
@@ -75,6 +76,11 @@ def distilling():
 
 def single():
     return accumulating(1)
+
+
+def pausing():
+    """A replay takes as long as the training."""
+    return accumulating(pause=0.05)
 
 
 class Irregular(nn.Linear):

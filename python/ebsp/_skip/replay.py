@@ -33,9 +33,10 @@ NO_OPTIMIZER = "the program has no optimizer of PyTorch"
 _BEGINS = "ebsp: the script repeats the finished steps without computing them"
 _ENDS = "ebsp: the training goes on"
 _SHORT_SECONDS = 1.0  # the members may wait for so much replay
-# And for so much, if a worker needs more than this part of its last time for
-# the steps that they have made meanwhile.
-_LONG_SECONDS, _CLOSER = 60.0, 0.8
+_LONG_SECONDS = 60.0  # and once for so much, if a worker comes no closer
+# It does not, if the steps that they have made during its last replay take it
+# so many times as long. A still slower one would hold up each of their steps.
+_NO_CLOSER = 0.8, 1.5
 
 
 class Replay:
@@ -51,7 +52,7 @@ class Replay:
         self._heard_at: float | None = None  # of that goal
         self.on_goal: Callable[[], None] = lambda: None
         self._lap = math.inf  # seconds from the goal before to that one
-        self._has_caught_up = False  # ever
+        self._may_hold_up = True  # until it has done so, or has caught up
         self.is_on = False
         self.scope = contextlib.ExitStack()  # ends with the replay
         self._zeros: dict[Tensor, Tensor] = {}  # by parameter
@@ -115,7 +116,7 @@ class Replay:
         self._switch(not (is_there or self.is_stopped()))
         if self.is_on:
             self._show(batch, self.goal)
-        self._has_caught_up |= is_there
+        self._may_hold_up &= not is_there
         return is_there
 
     def is_stopped(self) -> bool:
@@ -129,8 +130,10 @@ class Replay:
         """Learns where the members are, or enters if it is close behind. Once
         it lets them wait if it does not come closer."""
         lap = monotonic() - self._heard_at if self._heard_at else math.inf
-        is_stuck = not self._has_caught_up and (
-            _CLOSER * self._lap < lap < _LONG_SECONDS)
+        least, most = (x * self._lap for x in _NO_CLOSER)
+        is_stuck = self._may_hold_up and (
+            max(least, _SHORT_SECONDS) < lap < min(most, _LONG_SECONDS))
+        self._may_hold_up &= not is_stuck
         self._heard_at, self._lap = None, lap
         self._membership.note_astray()
         note = self._membership.enter(

@@ -10,6 +10,7 @@
 
 #define LEAST_S         0.1
 #define REPLAY_S        1.0 /* that a newcomer may need for the last steps */
+#define REPLAY_GROWTH   2   /* from one replay of a newcomer to the next */
 #define STATE_COSTS     3   /* a state is made, sent and loaded */
 #define PART_OF_STEP    0.5
 #define LIKE_ABSENCE    0.75
@@ -26,7 +27,9 @@ time_return(const struct worker_slot *w)
            fmax(s->lateness.return_s,
                 STATE_COSTS * lockstep_time_state(w) +
                     PART_OF_STEP * admission_time_step(w->coordinator)) +
-           (s->membership == MEMBER_ON_PROBATION ? REPLAY_S : 0);
+           (s->membership == MEMBER_ON_PROBATION
+                ? fmax(REPLAY_S, REPLAY_GROWTH * s->lateness.replay_s)
+                : 0);
 }
 
 /* It doubles for a worker that is late again and again.  If the wait and the
@@ -61,12 +64,26 @@ time_absence(struct worker_slot *w)
                       admission_time_step(w->coordinator);
 }
 
+/* A newcomer that enters after a long replay has given up catching up.  The
+ * members wait while it replays the steps that they have made meanwhile. */
+static void
+time_replay(struct worker_slot *w)
+{
+    const struct slot_lockstep *s = w->lockstep;
+    struct slot_lateness *l = &w->lockstep->lateness;
+
+    if (s->call.kind == EBSP_COLLECT_ENTER)
+        l->replay_s =
+            l->entered_ns < 0 ? clock_seconds(s->called_ns - s->ended_ns) : 0;
+}
+
 void
 lateness_note_call(struct worker_slot *w)
 {
     struct slot_lateness *l = &w->lockstep->lateness;
     const struct msg_collect *m = &w->lockstep->call;
 
+    time_replay(w);
     time_absence(w);
     if (m->flags & EBSP_COLLECT_BEGINS)
         l->has_begun = true;

@@ -33,8 +33,9 @@ struct slot_newcomer {
 
 /* This is for lateness.c. */
 struct slot_lateness {
-    bool has_begun; /* see EBSP_COLLECT_BEGINS */
-    int n_in_row;   /* times that it was left behind, soon after each other */
+    bool has_begun;  /* see EBSP_COLLECT_BEGINS */
+    int n_in_row;    /* times that it was left behind, soon after each other */
+    double replay_s; /* between its last two calls to enter */
 
     /* These are of the last of those times. */
     uint64_t n_steps;   /* that it has made since */
