@@ -13,7 +13,7 @@ verdict="as the script alone"
 # splits WORKERS CASE...: as `shares`, and without any warning of ebsp.
 splits() {
     shares "$@"
-    [[ $stderr != *@(warning:|BAD DATA)* ]]
+    if grep -E 'warning:|BAD DATA' <<<"$stderr"; then return 1; fi
     stdout_has "split calls had about"
     json_true run/summary.json 'all(.per_worker[]; .samples > 0)'
 }
@@ -141,7 +141,8 @@ loses() {
     says single "one worker computes all mini-batches, because they have too few samples"
     says uncalled "one worker computes all mini-batches, because the program computes in"
     says large_output "than the split saves: run with --mini-batches cut" --net 1:rate=100mbit
-    says slow_loader "leaves split calls no gain: give the loader more processes, or run with"
+    EBSP_TEST_ADVICE=0 says slow_loader \
+        "leaves split calls no gain: give the loader more processes, or run with"
     says coupled "because the run has --mini-batches whole" --mini-batches whole
     says own_batches "workers that split calls take no local steps" -p "$restless:steps=2"
     says own_batches "in spite of --max-batch" --max-batch 1:4

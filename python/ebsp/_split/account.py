@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import contextlib
 import math
+import os
 from statistics import median
 from typing import Any, Callable, Iterator
 
@@ -170,6 +171,8 @@ class Account:
         elif self.is_idle:
             warn("one worker computes all mini-batches, "
                  f"because {cause}: {advice}")
+        elif os.getenv("EBSP_TEST_ADVICE") == "inf":
+            return  # the rest follows the clock; see tests/README.md
         elif self._splits_little():
             warn("the workers split little of the computing, "
                  f"because {cause}: {advice}")

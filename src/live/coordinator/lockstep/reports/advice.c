@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "base/str.h"
 #include "live/coordinator/lockstep/lockstep.h"
+#include "live/coordinator/scripted.h"
 
 /* An evaluation holds the others up if it takes this much longer than the
  * lead's, and twice as long. */
@@ -31,7 +32,7 @@ check_evaluation(const struct worker_slot *w)
 
     if (co->lockstep->has_told_evaluation || w->sums.iterations < 2 ||
         w->lockstep->is_newcomer || own_ns - lead_ns < SLOW_EVALUATION_NS ||
-        own_ns < 2 * lead_ns)
+        own_ns < 2 * lead_ns || scripted_has_lockstep_times(w))
         return;
     co->lockstep->has_told_evaluation = true;
     log_warn(
