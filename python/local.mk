@@ -149,6 +149,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_error.py \
 	python/ebsp/_follow/__init__.py \
 	python/ebsp/_follow/calls.py \
+	python/ebsp/_follow/first_draws.py \
 	python/ebsp/_follow/flows.py \
 	python/ebsp/_follow/leaves.py \
 	python/ebsp/_follow/loading.py \

@@ -74,6 +74,15 @@ def is_trial() -> bool:
     return os.getenv("EBSP_HOOK_TRIAL") == "1"
 
 
+def find_run_directory() -> str | None:
+    """A worker on another host may be unable to reach it."""
+    inode, _, run = os.getenv("EBSP_HOOK_RUN", "").partition(" ")
+    with contextlib.suppress(OSError):
+        if str(os.stat(run).st_ino) == inode:
+            return run
+    return None
+
+
 def count_run_tensors() -> int:
     """Those of the training that this process joins late, or else 0."""
     return 0 if has_left_training() else int(

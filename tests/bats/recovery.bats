@@ -134,10 +134,20 @@ END
 }
 
 # bats test_tags=extra
-@test "a resumed script that begins with other samples is not checked" {
-    begin_at 10 mixup
+@test "a script that finds its cache draws as it did when it filled that" {
+    begin_at 3 'cached accumulating'
     interrupt
-    SEED=other resume
+    resume
+    ends_as_alone
+    prints_as_alone
+    [ "$(samples_of 1)" -gt 0 ]
+}
+
+# bats test_tags=extra
+@test "a resumed script that begins with other samples is not checked" {
+    begin_at 10 'cached shifted'
+    interrupt
+    resume
     finish "$run"
     grep "not checked, because the lead's script has begun with other samples" log
 }

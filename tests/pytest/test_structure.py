@@ -61,7 +61,8 @@ _lockstep:     helpers _patch _client _objects _tree _generators _advice
                _collectives _loop _accumulation
 
 _journal:      helpers _patch _client _objects _tree _generators _state
-_follow:       helpers _patch _objects _process _state _data _sync
+_follow:       helpers _patch _objects _tree _generators _process _state _data
+               _sync
 _split:        helpers _patch _objects _tree _generators _device _group _state
                _sync _collectives _lockstep
 _skip:         helpers _patch _client _progress _tree _generators _advice

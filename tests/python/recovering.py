@@ -11,6 +11,8 @@ weights and its best file. All that ends up in FOLDER. The words are:
     closure       L-BFGS calls a closure, which counts its calls
     crops         the process of the loader draws random numbers
     mixup         the data set and the loop draw from one generator of Python
+    cached        it draws random numbers while it fills a cache
+    shifted       then it draws a number that changes its mini-batches
     patient       it does not stop early
 """
 import copy
@@ -19,6 +21,7 @@ import random
 import sys
 import tempfile
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 
 import numpy
@@ -26,11 +29,11 @@ import torch
 from torch import nn
 from torch.nn import functional as F
 from torch.optim import swa_utils
-from torch.utils.data import DataLoader, Dataset
+from torch.utils.data import DataLoader, Dataset, default_collate
 
 FOLDER, WORDS = Path(sys.argv[1]), sys.argv[2:]
 IS_AUGMENTED = "crops" in WORDS or "mixup" in WORDS
-random.seed(os.getenv("SEED", "0"))
+random.seed(0)
 torch.manual_seed(0)
 X = torch.randn(64, 4)
 Y = (X[:, :3] + 1.5 * torch.randn(64, 3)).argmax(1)
@@ -108,6 +111,20 @@ def save(name, *values):
         for x in torch.as_tensor(value).flatten().tolist()))
 
 
+def collate(shift, samples):
+    x, y = default_collate(samples)
+    return [x + shift, y]
+
+
+def load_codes():
+    """It stands for the latents that an autoencoder samples."""
+    cache = Path(f"{FOLDER}.codes")
+    if not cache.exists():
+        torch.save(torch.cat([x + torch.randn_like(x) / 9
+                              for x in DataLoader(X, 16)]), cache)
+    return torch.load(cache)
+
+
 def main(accelerator=None):
     FOLDER.mkdir(exist_ok=True)
     model = Network(nn.Linear(4, 8), nn.Tanh(), nn.Linear(8, 3))
@@ -117,8 +134,12 @@ def main(accelerator=None):
         model, multi_avg_fn=swa_utils.get_ema_multi_avg_fn(decay))
         for decay in (0.9, 0.99)]
     shadow = [x.detach().clone() for x in model.parameters()]
+    if "cached" in WORDS:
+        X.copy_(load_codes())
+    shift = torch.rand(4) if "shifted" in WORDS else 0
     loader = DataLoader(Samples(0, True), 8, shuffle=True,
-                        num_workers="crops" in WORDS)
+                        num_workers="crops" in WORDS,
+                        collate_fn=partial(collate, shift))
     held_out = DataLoader(Samples(32, False), 8)
     if accelerator:
         model, opt, loader = accelerator.prepare(model, opt, loader)

@@ -2,7 +2,7 @@
 """Parts the drawing of a mini-batch from its loading, in any DataLoader.
 
 The script keeps its own loader, sampler and processes, so the order of the
-samples is the one that it has alone. Until `serve` is called nothing changes.
+samples is the one that it has alone. It decides nothing before `serve`.
 """
 from __future__ import annotations
 
@@ -23,6 +23,7 @@ from .._data.torch.loaders import clone
 from .._data.torch.source import Source, clone_shielded
 from .._patch import loops, names, pytorch
 from .._script import Site, find_site
+from . import first_draws
 
 
 @dataclass
@@ -255,6 +256,8 @@ def _begin(iterator: Any, loader: Any) -> None:
         weakref.finalize(iterator, _forget, reading).atexit = False
         if _server:
             _server.begin(reading)
+        else:
+            first_draws.align(loader)
 
 
 def _forget(reading: Reading) -> None:

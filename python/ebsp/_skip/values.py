@@ -11,7 +11,7 @@ from torch.optim import Optimizer
 
 from .. import _abi, _process
 from .._digest import digest
-from .._follow import readings
+from .._follow import first_draws, readings
 from .._follow.leaves import list_tensors
 from .._generators import Generators
 from .._journal import steps
@@ -118,7 +118,8 @@ class Values:
         if loop.batch == 0:
             own = digest([Generators().describe_seeds(),
                           fingerprint(torch.get_rng_state())])
-            self._has_other_seeds = own != self._journal.recall(SEEDS, own)
+            self._has_other_seeds = (own != self._journal.recall(SEEDS, own)
+                                     or first_draws.has_differed)
 
     def _learn_passes(self) -> None:
         """Looks before the first two mini-batches of a step."""
@@ -129,8 +130,8 @@ class Values:
             self._n_looks = self._n_looks + 1 if is_first else _MOST_LOOKS
 
     def note_samples(self, batch: Any) -> None:
-        """A script may draw other random numbers while it sets up, as when it
-        finds a cache. A replay loads its first mini-batches in any case."""
+        """A script may have made or divided its data with other random
+        numbers. A replay loads its first mini-batches in any case."""
         self._n_loads += 1
         if self._n_loads <= _COMPARED_LOADS:
             own = sketch_inputs(list(filter(is_dense, list_tensors(batch))))

@@ -22,6 +22,7 @@ import threading
 from typing import Container, Iterable
 
 from ..._digest import digest
+from ..._process import find_run_directory
 from ..outputs import identify
 from . import scratch
 from .drafts import BEFORE_JOIN, Drafts, is_folder, walk
@@ -44,7 +45,7 @@ class Found:
         # Other arguments may well name a file of the run, so each command has
         # a folder of its own.
         self._name = f"ebsp-found/{digest(sys.argv[1:]):x}"
-        self._run = scratch.find_run_directory()
+        self._run = find_run_directory()
         self._folder = f"{self._run or scratch.FOLDER}/{self._name}"
         self._source = self._folder  # where it reads the list
         self._drafts = drafts

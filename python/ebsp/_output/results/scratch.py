@@ -15,15 +15,6 @@ START = os.path.realpath("/proc/self/cwd")  # the script may leave it
 RUN = os.getenv("EBSP_TURNS", "")
 
 
-def find_run_directory() -> str | None:
-    """A worker on another host may be unable to reach it."""
-    inode, _, run = os.getenv("EBSP_HOOK_RUN", "").partition(" ")
-    with contextlib.suppress(OSError):
-        if str(os.stat(run).st_ino) == inode:
-            return run
-    return None
-
-
 def make() -> None:
     os.makedirs(FOLDER, 0o700, exist_ok=True)
 

@@ -18,9 +18,10 @@ import sys
 from collections import Counter
 from typing import Collection, Iterable
 
+from ..._process import find_run_directory
 from .caches import is_below
 from .drafts import Drafts, is_folder, walk
-from .scratch import START, find_run_directory
+from .scratch import START
 
 _MOST_NAMES = 200
 _SPARE = "ebsp-spare"  # the folder for the files that a link displaces
