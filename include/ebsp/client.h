@@ -482,8 +482,7 @@ struct ebsp_member {
 #define EBSP_RESULT_OUT 1u
 /* With OUT: it was a newcomer, and has made another call than the lead. */
 #define EBSP_RESULT_ASTRAY 2u
-/* With OUT: ENTER has not waited.  `state` is the lead's note of its last STEP.
- */
+/* With OUT: ENTER has not waited.  `state` is the lead's last note of STEP. */
 #define EBSP_RESULT_BEHIND 4u
 /* `sum` has the lead's values and `state` its note: take them. */
 #define EBSP_RESULT_STATE 8u
@@ -508,8 +507,7 @@ struct ebsp_member {
 /* Since 1.7.  Small parts for ebsp_sum_early would cost the next step more than
  * they hide, because the exchange is short or the run takes no early parts. */
 #define EBSP_RESULT_FEW_PARTS 1024u
-/* Since 1.9.  In the empty result of an optional call: the lead's program has
- * come to its end. */
+/* Since 1.9.  In the empty result of an optional call: the lead has ended. */
 #define EBSP_RESULT_LEAD_ENDS 4096u
 /* Since 1.9.  With OVER: the lead has another training.  To take part in that,
  * call ebsp_close, ebsp_open and ENTER. */
@@ -522,6 +520,8 @@ struct ebsp_member {
 #define EBSP_RESULT_NO_CUTS    32768u
 /* Since 1.18.  The job splits calls, so a member that cuts reports TOO_FAR. */
 #define EBSP_RESULT_SPLITS 67108864u
+/* Since 1.18.  Members that all start again would go back to a checkpoint. */
+#define EBSP_RESULT_SAVED 134217728u
 /* Since 1.11.  The run plans windows: see ebsp_tell_passes. */
 #define EBSP_RESULT_PLANS 65536u
 /* Since 1.12, with EBSP_START_RESCUES.  The coordinator is lost for good.  This

@@ -118,6 +118,19 @@ def get_mini_batches() -> str:
     return "split" if option == "auto" and _is_in_followed_trainer else option
 
 
+def has_chosen_way() -> bool:
+    """Whether the run had a value for --mini-batches when this process began.
+    """
+    return os.environ.get("EBSP_MINI_BATCHES", "auto") != "auto"
+
+
+def may_start_splitting() -> bool:
+    """Whether the options let all workers start again with split calls. Only
+    the first training of a script can be repeated."""
+    return not (has_chosen_way() or has_limits() or expects_local_steps()
+                or has_left_training())
+
+
 def has_limits() -> bool:
     """Whether the user has limited the share of any worker."""
     return os.environ.get("EBSP_LIMITED") == "1"

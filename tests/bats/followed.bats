@@ -96,6 +96,14 @@ stops() {
 }
 
 # bats test_tags=extra
+@test "a later test that fails takes the cut steps back" {
+    alone warmed_up
+    expect 0 run -r run -n 2 "${command[@]}"
+    stderr_has "$AGAIN the first mini-batches were cut before a test has shown"
+    equals_alone
+}
+
+# bats test_tags=extra
 @test "a trainer shares the rows of a single sample" {
     alone series
     expect 0 run -r run -n 2 "${command[@]}"

@@ -40,9 +40,13 @@ verdict="no difference found"
 }
 
 # bats test_tags=extra
-@test "a metric that the first passes do not show is wrong once, and the verdict says so" {
+@test "a metric that the first passes do not show makes the run go back" {
     script_shares 1:1
-    verdict="not checked, because the script has used a cached value" shares 2 rare
+    alone rare
+    expect 0 run -r run -n 2 -p "$restless" "${command[@]}"
+    stderr_has "split calls, because the script has used a cached value"
+    equals_alone
+    stdout_has "result: $verdict"
 }
 
 # bats test_tags=extra

@@ -19,6 +19,14 @@ verdict="no difference found"
     grep -E '^accumulating loaded (.*) computed \1$' <<<"$output"
 }
 
+# bats test_tags=extra
+@test "a worker skips mini-batches of two shapes, and computes about half of all" {
+    script_shares 1:1
+    shares 2 buckets
+    [[ $output =~ buckets\ loaded\ 0\ computed\ ([0-9]+) ]]
+    ((BASH_REMATCH[1] < 549 * 6 / 10))
+}
+
 @test "a resumed loop ends at its own count, and keeps its earlier checkpoints" {
     resumes counted
 }
@@ -149,8 +157,8 @@ verdict="no difference found"
     verdict="as the script alone" shares 2 carried positioned
 }
 
-@test "a loop whose training changes a buffer splits calls before a step is shared" {
-    alone codebook counter queue spectral
+@test "a loop whose model changes a buffer or a metric splits calls before a step is shared" {
+    alone codebook counter queue spectral scored
     expect 0 run -r run -n 2 -p "$restless" --on-worker-loss abort "${command[@]}"
     equals_alone
     grep -x "result: as the script alone" <<<"$output"
@@ -165,17 +173,32 @@ verdict="no difference found"
     rm -r run alone out
     EPOCHS=6 alone warmed_up
     EPOCHS=6 expect 0 run -r run -n 2 -p "$restless" "${command[@]}"
-    stdout_has 'has begun to change in a step with skipped passes'
-    stdout_has "split calls had"
+    stderr_has 'split calls, because the buffer "1.kept" has begun to change'
+    equals_alone
+    stdout_has "result: $verdict"
 }
 
 # bats test_tags=extra
-@test "a later comparison finds a history, and the verdict says so" {
+@test "a later comparison finds a history, and the run takes its steps back" {
     alone remembering
     expect 0 run -r run -n 2 -p "$restless" "${command[@]}"
-    stdout_has "result: different from the script alone, because skipped passes have misled"
-    stdout_has "split calls had"
-    [ "$(samples_of 1)" -gt 0 ]
+    stderr_has "split calls, because skipped passes have misled the script"
+    equals_alone
+    stdout_has "result: $verdict"
+}
+
+# bats test_tags=extra
+@test "a run that has a checkpoint goes back to that, and doubts it" {
+    alone remembering
+    hold 2
+    bg log ebsp run -r run -n 2 -p "$restless" "${command[@]}"
+    run=$!
+    held 0 1
+    bg saving ebsp ctl run checkpoint
+    while_running grep -q checkpoint run/log
+    release
+    verdict="not checked, because the run could go back only to a checkpoint" ends_as_alone
+    grep "goes back by .* to run/checkpoint-" log
 }
 
 @test "workers load what they skip if that is free, so a count of tokens is right" {

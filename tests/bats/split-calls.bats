@@ -168,14 +168,14 @@ loses() {
 }
 
 # bats test_tags=extra
-@test "a worker whose script changes the weights otherwise leaves, and the run goes on" {
+@test "a worker whose script changes the weights otherwise leaves, and its steps are made again" {
     alone other_weights
     script_shares 1:1
     expect 0 run -r run -n 2 -p "$restless" "${command[@]}"
     stderr_has 'its script changes "0.weight" otherwise'
     json_true run/summary.json '.per_worker[1].left_out | test("^it was removed: its script")'
-    stdout_has "because a worker has computed with other weights than the lead worker"
-    [ -s out/other_weights ]
+    equals_alone
+    stdout_has "result: $verdict"
 }
 
 # bats test_tags=extra

@@ -67,7 +67,9 @@ def with_lightning(case, folder):
             x = x.flatten(0, -2)  # a series has many rows
             if case == "draws":
                 x = x[torch.randint(len(x), [BATCH])]
-            loss = (self.network(x).square().mean() if case == "penalty"
+            is_plain = case == "penalty" or (case == "warmed_up"
+                                             and self.global_step < 10)
+            loss = (self.network(x).square().mean() if is_plain
                     else coupled_loss(self.network, x))
             if case == "penalty":
                 slope, = torch.autograd.grad(

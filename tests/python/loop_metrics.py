@@ -277,11 +277,10 @@ def only_loss():
 
 
 def rare():
-    """The first look comes after the first passes. It is left out."""
+    """The first look comes after the first passes."""
     def each(model, x, y):
         scores, i = compute(model, x, y), next(count)
-        found = scores[range(2), y].tolist() if i % 12 == 11 else None
-        return found if i > 11 else None
+        return scores[range(2), y].tolist() if i % 12 == 11 else None
 
     count = iter(range(len(X) * EPOCHS))
     return train(each, epochs=EPOCHS)

@@ -16,6 +16,7 @@ from pathlib import Path
 import torch
 from torch import nn
 from torch.nn import functional as F
+from torch.optim.optimizer import register_optimizer_step_post_hook
 from torch.utils.data import DataLoader, Dataset, IterableDataset
 
 EPOCHS = int(os.getenv("EPOCHS", "3"))
@@ -118,6 +119,12 @@ def lengths():
             opt.step()
             opt.zero_grad()
     return model.parameters()
+
+
+def buckets():
+    """Its mini-batches have two shapes, and the second comes only later."""
+    sizes = [2] * 8 + [2, 3] * 9
+    return train([*zip(X[:61].split(sizes), Y[:61].split(sizes))] * 3)
 
 
 def processes():
@@ -471,10 +478,37 @@ def constant():
 
 
 def warmed_up():
-    """Its counter begins with the twentieth call in a process."""
-    calls = itertools.count()
-    return change(lambda m, x: next(calls) < 20 or m.kept.add_(1),
-                  torch.tensor([0]))
+    """Its counter begins after the fifth step."""
+    def update(layer, x):
+        if steps[0] > 4:
+            layer.kept += 1
+
+    def count(*_):
+        steps[0] += 1
+
+    steps = memoryview(bytearray(1))
+    with register_optimizer_step_post_hook(count):
+        return change(update, torch.tensor([0]))
+
+
+def scored():
+    """The model counts its right answers in attributes."""
+    class Scoring(Network):
+        def forward(self, x, y):
+            scores = super().forward(x)
+            self.n_right += (scores.argmax(1) == y).sum()
+            self.n_seen += len(y)
+            return F.cross_entropy(scores, y)
+
+    model = Scoring(nn.Linear(4, 3))
+    model.n_right, model.n_seen = torch.tensor(0), 0
+    opt = torch.optim.SGD(model.parameters(), 0.1)
+    for i, batch in enumerate(x for _ in range(EPOCHS) for x in load(4)):
+        model(*batch).backward()
+        if i % 4 == 3:
+            opt.step()
+            opt.zero_grad()
+    return [*model.parameters(), model.n_right, torch.tensor(model.n_seen)]
 
 
 # ---- a loop that cannot join ----

@@ -27,6 +27,7 @@ from .template import Template, find_tensors, keep
 from .uses import Uses
 
 _FEW = 16  # numbers in an output such as the terms of a loss
+_MOST_SHAPES = 8  # for which a call has cached outputs
 
 _Backward = Callable[["partial[None]", Any, bool], None]
 
@@ -43,6 +44,9 @@ class Owner(Protocol):
 
     def seeded(self, number: int) -> ContextManager[None]:
         """Encloses a call that other workers skip."""
+
+    def watching(self, model: Module) -> ContextManager[None]:
+        """Does so, too, if that is the call of a model."""
 
 
 def _list_shapes(tensors: list[Tensor]) -> Shapes:
@@ -75,6 +79,7 @@ class Calls:
         # By place and by the axes of the inputs.
         self._sizes: dict[Hashable, Sizes] = defaultdict(Sizes)
         self._running: tuple[Hashable, Shapes] | None = None
+        self._lacks_output = False  # for that call, in a skipped turn
         self._scope = contextlib.ExitStack()
         self._rows = 0
         self._has_seen_model = False
@@ -183,6 +188,7 @@ class Calls:
         line = place[0][0][1] if place[0] else 0
         skips = self.uses.identify(callee, line if is_known else None) and (
             self._skips)
+        self._lacks_output = is_known and skips
         if is_known:
             self._n_calls += 1
             if skips and (make := self._find_output(place, shapes)):
@@ -192,6 +198,8 @@ class Calls:
                 self._obstacle = type(callee).__name__
                 self._is_obstructed = True
             self._scope.enter_context(owner.seeded(self._n_calls))
+            if is_model:
+                self._scope.enter_context(owner.watching(callee))
         self._running, self.is_inside = (place, shapes), True
         return (None if is_known or has_gradient
                 else self._repeat(callee, place, inputs))
@@ -238,7 +246,7 @@ class Calls:
         tensors = find_tensors(outputs)
         self._sizes[place, _count_axes(shapes)].add(shapes,
                                                     _list_shapes(tensors))
-        if self._keeps:
+        if self._keeps or self._lacks_output:
             found = self._new.setdefault(place, {})
             found[shapes] = found.get(shapes) or keep(outputs[0], True)
             self.types.update(x.dtype for x in tensors)
@@ -285,7 +293,11 @@ class Calls:
         self._used |= self._pending
         self._of_passes |= self._pending & self._earlier
         self._pending.clear()
-        self._templates.update(self._new)
+        for place, new in self._new.items():
+            old = [x for x in self._templates.get(place, {}).items()
+                   if x[0] not in new]
+            self._templates[place] = new | dict(
+                old[:max(_MOST_SHAPES - len(new), 0)])
 
     def skip_backward(self, losses: Any, retains_graph: bool) -> None:
         """An adversarial training reads the gradient of its input."""

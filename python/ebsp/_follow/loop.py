@@ -13,6 +13,7 @@ from functools import partial
 from typing import Any, Callable, ContextManager, NamedTuple
 
 from torch import Tensor
+from torch.nn import Module
 
 from .calls import Calls
 from .parts import take_scaler
@@ -105,4 +106,7 @@ class Loop(abc.ABC):
         return
 
     def seeded(self, number: int) -> ContextManager[None]:
+        return contextlib.nullcontext()
+
+    def watching(self, model: Module) -> ContextManager[None]:
         return contextlib.nullcontext()

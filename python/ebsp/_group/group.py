@@ -101,7 +101,7 @@ class Group:
         self._take_early: Callable[[int], bool] | None = None
         self._on_taking_lead: list[Callable[[], None]] = []
         self._on_bad_share: Callable[[], None] = lambda: None
-        self._on_differing: Callable[[str], None] = lambda cause: None
+        self._may_go_back: Callable[[], bool] = bool
         self._on_splitting: Callable[[], None] = lambda: None
         self._on_abandoning: Callable[[int, bool], None] = lambda *_: None
         self._has_pushed = False  # in the last call
@@ -121,6 +121,7 @@ class Group:
         self.plans_windows = False
         self.wants_place = False  # see _membership/fast_forward.py
         self.wants_state = False
+        self.has_checkpoint = False
         self.wants_checkpoint = False  # and nothing else needs the state
         self.wants_state_later = False  # at the start of an iteration
         self._was_astray = self._has_failed = False
@@ -165,9 +166,9 @@ class Group:
     def call_on_taking_lead(self, callback: Callable[[], None]) -> None:
         self._on_taking_lead.append(callback)
 
-    def call_on_differing(self, callback: Callable[[str], None]) -> None:
-        """It gets the cause before `differ` reports that, and may avoid it."""
-        self._on_differing = callback
+    def allow_going_back(self, is_allowed: Callable[[], bool]) -> None:
+        """See `avoid`."""
+        self._may_go_back = is_allowed
 
     def call_on_splitting(self, callback: Callable[[], None]) -> None:
         """This process is about to end; see start_splitting."""
@@ -313,7 +314,7 @@ class Group:
                                    and kind != _abi.COLLECT_ENTER)
         has_led, lead, result = self.leads, self.lead, self._read_result()
         if (result.flags & _abi.RESULT_SPLITS and self.is_member
-                and _process.get_mini_batches() != "split"):
+                and not _process.has_chosen_way()):
             self.start_splitting()
         if self.leads and not has_led:
             self.has_lost_lead = lead not in self._ranks
@@ -413,7 +414,7 @@ class Group:
         """The run does not train what the script trains alone. It warns now,
         and its summary names the cause. `cause` is a short clause that can
         follow "because", and `advice` a line or an option that helps."""
-        self._on_differing(cause)
+        self.avoid(cause)
         self.judge(_abi.REPORT_DIFFERENT, cause)
         model = "torchrun's model" if self._is_ddp else "the script alone"
         self.warn(f"the result differs from {model}, because "
@@ -476,6 +477,22 @@ class Group:
         self.client.report(_abi.REPORT_TOO_FAR)
         exit_now(1, f"ebsp: {why}, so that is started again")
 
+    def avoid(self, cause: str, is_new: bool = False) -> None:
+        """Shared steps may be wrong, and would be right with split calls. This
+        returns only if the run cannot go back. See `take_steps_back`."""
+        if self._may_go_back():
+            self.take_steps_back(cause, is_new)
+            self.start_splitting()
+
+    def take_steps_back(self, cause: str, is_new: bool = False) -> None:
+        """Has the members start again with split calls. A cause `is_new` if it
+        cannot have been at work before the last checkpoint."""
+        if self.has_checkpoint and not is_new:
+            self.judge(_abi.REPORT_UNCHECKED, "the run could go back only to "
+                       "a checkpoint that may have wrong steps",
+                       can_check=False)
+        self.client.report(_abi.REPORT_SPLITS, cause)
+
     def start_splitting(self, cause: str = "") -> NoReturn:
         """All workers start again, as under --mini-batches split. Only the
         first of them needs a cause."""
@@ -498,6 +515,7 @@ class Group:
         self.goes_on = bool(flags & _abi.RESULT_AGAIN)
         self.is_remote = bool(flags & _abi.RESULT_REMOTE)
         self._was_astray = bool(flags & _abi.RESULT_ASTRAY)
+        self.has_checkpoint |= bool(flags & _abi.RESULT_SAVED)
         if flags & _abi.RESULT_OUT:
             self.is_member = False
         if members.ranks:

@@ -6,7 +6,7 @@ from __future__ import annotations
 import math
 from typing import Sequence
 
-from .. import _abi
+from .. import _abi, _process
 from .._group.group import Group
 from .._state.replica import COMPILED, Replica
 from .states import Values, give_values_to_all
@@ -15,6 +15,8 @@ _MOST_STEPS_UNCHECKED = 256
 # The difference from the lead that counts as rounding, as a share of a
 # tensor's norm: between equal machines, and between others.
 _ROUNDING, _FOREIGN_ROUNDING = 1e-3, 3e-2
+_OTHER_WEIGHTS = ("a worker has computed with other weights than the lead "
+                  "worker")
 _BLAME = ("the script changes it in a way that depends on the worker, such as "
           "its own samples, its rank or random numbers; add up a count with "
           '`ebsp.sum`, and join a summed loss with reduction="sum"')
@@ -28,7 +30,7 @@ class Drift:
 
     def spare_script(self) -> None:
         """An unchanged script cannot have used ebsp wrongly. So a worker that
-        differs leaves, and the run goes on."""
+        differs leaves, and the others repeat its steps."""
         self._may_fail = False
 
     def save(self) -> list[int]:
@@ -93,9 +95,11 @@ class Drift:
         Equal ones need not, if a compiler has timed their kernels."""
         group = self._group
         if is_alike and not self._may_fail:
-            group.differ("a worker has computed with other weights than the "
-                         "lead worker", "seed whatever changes the weights "
-                         "apart from the optimizer, such as noise")
+            if _process.may_start_splitting():
+                group.take_steps_back(_OTHER_WEIGHTS)
+            else:
+                group.differ(_OTHER_WEIGHTS, "seed whatever changes the "
+                             "weights apart from the optimizer, such as noise")
             group.withdraw(f'its script changes "{name}" otherwise',
                            _abi.CHOICE_FORCED)
         if is_alike:

@@ -5,15 +5,20 @@ A pass may read what the one before it has written, so no worker may skip any.
 Only running statistics are exempt, because the run composes them. Each member
 watches its buffers during a window. The lead computes all of the first ones,
 so its values are right when the members take them and begin to split calls.
+The same goes for an attribute that the first calls of a model keep changing.
 """
 from __future__ import annotations
 
-from typing import Any
+import contextlib
+from collections import Counter
+from typing import Any, Iterator
 
 from torch import Tensor
+from torch.nn import Module
 
 from .._lockstep.torch.run import TorchRun
-from .._state.torch.buffers import describe_all, list_slots
+from .._state.torch.buffers import (describe_all, describe_attributes,
+                                    list_slots)
 
 
 def _take(holder: Any, key: str, value: Tensor | None) -> None:
@@ -33,6 +38,7 @@ class Buffers:
         self._before: dict[str, Any] = {}  # is empty unless it watches
         self._is_early = False
         self._found: set[str] = set()  # by this member
+        self._n_changes: Counter[str] = Counter()  # of attributes
         self._heard: set[str] = set()  # in an all-reduce, so by all members
 
     def watch(self, is_early: bool) -> None:
@@ -41,6 +47,16 @@ class Buffers:
         if not self._before:
             self._is_early = is_early
             self._before = describe_all(self._model, self._is_early)
+
+    @contextlib.contextmanager
+    def watching_call(self, model: Module) -> Iterator[None]:
+        """One change may only have filled a cache."""
+        before = describe_attributes(model)
+        yield
+        self._n_changes.update(
+            name for name, x in describe_attributes(model).items()
+            if x != before.get(name))
+        self._found |= {name for name, n in self._n_changes.items() if n > 1}
 
     def pause(self) -> None:
         """What follows is no training."""
@@ -68,11 +84,12 @@ class Buffers:
         """The window `is_shared` if not only the lead has computed in it."""
         self._heard.update(*(x.get("buffers", ()) for x in told.values()))
         if self._heard and is_shared:
-            self._group.doubt(
-                f'the buffer "{min(self._heard)}" has begun to change in a '
-                "step with skipped passes", "the run goes on with split "
-                "calls; start anew with --mini-batches split",
-                can_check=False)
+            reason = (f'the buffer "{min(self._heard)}" has begun to change '
+                      "in a step with skipped passes")
+            self._group.avoid(reason, is_new=True)
+            self._group.doubt(reason, "the run goes on with split calls; "
+                              "start anew with --mini-batches split",
+                              can_check=False)
 
     def end_window(self) -> bool:
         """Returns whether training changes a buffer. All members then have the

@@ -14,9 +14,10 @@ from __future__ import annotations
 
 import contextlib
 from collections import deque
-from typing import Any, Callable, Iterator
+from typing import Any, Callable, ContextManager, Iterator
 
 from torch import Tensor
+from torch.nn import Module
 from torch.optim import LBFGS, Optimizer
 
 from .. import _abi, _process
@@ -197,9 +198,18 @@ class Loop(loop.Loop):
             blocks.losses.get(self.batch) if blocks else [], learns,
             may_keep and (learns or self._group.size > 1))
 
+    def _may_split(self) -> bool:
+        return not (self._run.local.is_on
+                    or _process.get_mini_batches() == "whole")
+
+    def watching(self, model: Module) -> ContextManager[None]:
+        if (self._blocks and self.batch in self.agreement.trial
+                and self._group.leads and self._may_split()):
+            return self.buffers.watching_call(model)
+        return contextlib.nullcontext()
+
     def _watch_buffers(self) -> None:
-        if not (self._run.local.is_on
-                or _process.get_mini_batches() == "whole"):
+        if self._may_split():
             self.buffers.watch(
                 self.batch < self.agreement.trial.stop
                 or self.replay.steps < len(self._replica.optimizers))
@@ -420,9 +430,8 @@ class Loop(loop.Loop):
         self.go_away()
         self._n_evaluated += 1
         if (self._blocks and self._membership.is_live and self._evaluates_long
-                and self.split.splits_evaluations and not (
-                    self._run.local.is_on or self.has_lead_part
-                    or _process.get_mini_batches() == "whole")):
+                and self.split.splits_evaluations and self._may_split()
+                and not self.has_lead_part):
             self.split.begin_evaluation()
 
     def go_away(self) -> None:

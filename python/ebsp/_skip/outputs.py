@@ -160,10 +160,11 @@ class Outputs:
 
     def _report(self) -> None:
         if self._uses.has_misled and self._group.is_active:
+            reason = "the script has used a cached value of a skipped pass"
+            self._group.avoid(reason, is_new=True)
             self._group.doubt(
-                "the script has used a cached value of a skipped pass",
-                "it did not do so in its first passes, and gets true values "
-                "from now on; if that number matters, start anew with "
+                reason, "it did not do so in its first passes, and gets true "
+                "values from now on; if that number matters, start anew with "
                 "--mini-batches split", can_check=False)
 
     # ---- the all-reduce ----

@@ -92,6 +92,7 @@ class SkippingRun(TorchRun):
         self._step_start: dict[str, Any] = {}  # see describe_place
         self.listeners.append(self._joined_loop)
         self._ends_loader = ends_loader
+        self._is_closing = False
         self._n_late = 0  # mini-batches that it has asked for since a stop
         self.skipping: Loop = Loop(self, self._replica,
                                    lambda x: self.samples.note_forward(x),
@@ -106,6 +107,7 @@ class SkippingRun(TorchRun):
         self.stepping.reduce_on_use()
         self.passes.ahead.set_lag(0, is_fixed=True)
         self.group.allow_handover()
+        self.group.allow_going_back(self._may_go_back)
         self.collectives.require(lambda: False)  # the script has all rows
 
     def _make_batches(self) -> Batches:
@@ -222,11 +224,16 @@ class SkippingRun(TorchRun):
         self.group.cutter.count_dropped(n)
         self.group.count_affected()
 
+    def _may_go_back(self) -> bool:
+        return (self.skipping.has_shared_window and not self.local.is_on
+                and not self._is_closing and _process.may_start_splitting())
+
     def _start_again(self) -> NoReturn:
         self.membership.give_step_back({"skipping": self._step_start})
         self.group.start_again()
 
     def _close(self) -> None:
+        self._is_closing = True
         self.values.end()
         self.skipping.close_window()
         self.skipping.replay.check_end()

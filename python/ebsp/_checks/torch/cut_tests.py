@@ -264,15 +264,16 @@ class CutTests(Listener):
     def _explain_stop(self, cause: Cause) -> None:
         """Mini-batches are whole from the one in hand on."""
         self._cause = cause
+        if self._has_cut:
+            self._doubt_earlier_steps()
         self._group.warn_of_obstacle(
             f"one worker computes each mini-batch, because {cause.value}: "
             f"{REMEDIES[cause].for_trainer}")
         if cause is Cause.CARRIED_STATE:  # which a worker that rests misses
             self._group.count_watched()
-        if self._has_cut:
-            self._doubt_earlier_steps()
 
     def _doubt_earlier_steps(self) -> None:
-        self._group.judge(_abi.REPORT_UNCHECKED, "the first mini-batches were "
-                          "cut before a test has shown that this changes the "
-                          "gradient")
+        reason = ("the first mini-batches were cut before a test has shown "
+                  "that this changes the gradient")
+        self._group.avoid(reason)
+        self._group.judge(_abi.REPORT_UNCHECKED, reason)

@@ -22,7 +22,7 @@ from ..._membership.rescue import Undo
 from ..._patch import names
 from .run import TorchRun, start
 
-_EARLY_STEPS = 3  # within which a run may begin anew
+_EARLY_STEPS = 3
 
 
 class Record:
@@ -89,7 +89,7 @@ class Planner:
         self.plan = Plan(1)
         self.needs_cut = False
         self._largest = 0  # mini-batch of the present window, in samples
-        run.group.call_on_differing(self._avoid_difference)
+        run.group.allow_going_back(self._may_go_back)
 
     def iterate(self, size: int, end: int, skip: int = 0,
                 needs_cut: bool = False,
@@ -105,20 +105,19 @@ class Planner:
         assert run.windowing
         return run.windowing.iterate(self.plan, skip)
 
-    def can_start_again(self) -> bool:
-        """Whether the run could still begin anew with split calls."""
-        group = self._run.group
-        return (group.count_steps() < _EARLY_STEPS and may_split()
-                and _process.get_mini_batches() == "auto"
+    def _can_split(self) -> bool:
+        return (_claim.may_join() and _process.may_start_splitting()
                 and _process.workers() > 1
-                and group.cutter.can_hold(self._largest)
-                and not (_process.expects_local_steps()
-                         or _process.has_left_training()))
+                and self._run.group.cutter.can_hold(self._largest))
 
-    def _avoid_difference(self, cause: str) -> None:
-        """With split calls the lead's script computes what it does alone."""
-        if self.can_start_again() and not _process.is_resumed():
-            self._run.group.start_splitting(cause)
+    def can_start_again(self) -> bool:
+        """Whether it costs little to begin anew with split calls."""
+        return (self._run.group.count_steps() < _EARLY_STEPS
+                and self._can_split())
+
+    def _may_go_back(self) -> bool:
+        """A trainer's checkpoint has no journal, which a replay would need."""
+        return not self._run.group.has_checkpoint and self._can_split()
 
     def begin_pass(self, window: Window, task: Task) -> Any:
         """Comes before each pass, and returns its rows."""

@@ -146,6 +146,12 @@ class Found:
                 file.write(os.fsencode("".join(f"{head}{shorten(x)}\0"
                                                for x in new)))
 
+    def list_folders(self, made: Container[str]) -> list[str]:
+        """Those among these paths into which a step has put something."""
+        return sorted({folder for path, step in self._listed.items()
+                       if step != BEFORE_JOIN
+                       and (folder := os.path.dirname(path)) in made})
+
     def note_change(self, path: str, step: int, is_own: bool) -> None:
         """Comes before the real file changes, from the join on. With `is_own`
         this process has made it before its join."""

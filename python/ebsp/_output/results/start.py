@@ -225,6 +225,14 @@ class Start(Rule):
                 self.found.add(results)
         self.end()
 
+    def hide_results(self) -> None:
+        """The training will begin again. A folder that this process has made
+        for the files of its steps is a result, too, whatever they are."""
+        self.tell_results()
+        if _process.leads():
+            with view.plain():
+                self.found.add(self.found.list_folders(self._journal.made))
+
     def meet(self) -> None:
         """Comes when the lead is known to have joined."""
         if told := scratch.ask_results():

@@ -46,7 +46,7 @@ class Results(Listener, Drafting, Rule):
         self._skipped_at = -1  # the last step after which only the lead saved
         run.group.call_on_taking_lead(self._take_over)
         # The next process must not find the folders of a trainer's loggers.
-        run.group.call_on_splitting(start.tell_results)
+        run.group.call_on_splitting(start.hide_results)
         names.on_undo(self._end)
 
     def _end(self) -> None:

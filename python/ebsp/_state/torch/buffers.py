@@ -3,6 +3,7 @@
 which are all but the running statistics."""
 from __future__ import annotations
 
+from collections import deque
 from typing import Any, Iterator
 
 from torch import Tensor
@@ -38,3 +39,19 @@ def _describe(x: Tensor | None, with_writes: bool) -> Any:
 def describe_all(model: Module, with_writes: bool) -> dict[str, Any]:
     return {name: _describe(holder[key], with_writes)
             for name, holder, key in list_slots(model)}
+
+
+def _describe_attribute(x: Any) -> Any:
+    """A tensor with a graph serves only the pass that has made it."""
+    if isinstance(x, Tensor):
+        return x.requires_grad or _describe(x, with_writes=False)
+    if type(x) in (list, dict, deque):
+        return len(x)
+    return repr(x) if type(x) in (int, float) else None
+
+
+def describe_attributes(model: Module) -> dict[str, Any]:
+    """Those of its modules in which a count or a history could be kept."""
+    return {f"{path}.{key}".lstrip("."): _describe_attribute(x)
+            for path, module in model.named_modules()
+            for key, x in vars(module).items()}

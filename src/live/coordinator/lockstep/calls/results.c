@@ -118,6 +118,14 @@ get_round(struct coordinator *co, const struct result *r)
                : (struct msg_round){0};
 }
 
+/* One that is asked for, or is still being written, counts. */
+static bool
+has_checkpoint(const struct coordinator *co)
+{
+    return co->c.resume || co->model->saved.taken.samples > 0 ||
+           co->lockstep->state.wants_checkpoint;
+}
+
 static void
 put_body(struct worker_slot *w, const struct result *r)
 {
@@ -129,6 +137,7 @@ put_body(struct worker_slot *w, const struct result *r)
             (co->c.job->program.mini_batches == PROGRAM_SPLIT
                  ? EBSP_RESULT_SPLITS
                  : 0) |
+            (has_checkpoint(co) ? EBSP_RESULT_SAVED : 0) |
             (co->lockstep->newcomers.wants_place ? EBSP_RESULT_WANTS_PLACE
                                                  : 0) |
             (r->has_members && windows_are_planned(co) ? EBSP_RESULT_PLANS
