@@ -24,7 +24,7 @@ from ebsp._data.torch.generators import TorchGenerators  # noqa: E402
 from ebsp._patch.pytorch import copy_all, enclose_updates  # noqa: E402
 from ebsp._state.torch.objects import States  # noqa: E402
 from ebsp._state.torch.replica import Replica  # noqa: E402
-from ebsp._state.torch.rollback import rolling_back  # noqa: E402
+from ebsp._state.torch.rollback import Snapshot, rolling_back  # noqa: E402
 from ebsp._state.torch.table import fingerprint  # noqa: E402
 from ebsp._state.torch.tensors import Tensors  # noqa: E402
 from ebsp._sync.torch.updates import Updates  # noqa: E402
@@ -294,6 +294,16 @@ def test_a_further_pass_leaves_no_trace_in_a_subclass():
         model.a.codes += 1
         model.b.data.add_(1)
     assert repr([model.a, model.b]) == before
+
+
+@pytest.mark.parametrize("draws", [False, True])
+def test_a_generator_counts_only_if_the_pass_has_used_it(draws):
+    model = nn.Linear(1, 1)
+    model.generator = torch.Generator()
+    snapshot = Snapshot([model])
+    with snapshot.rolling_back():
+        torch.rand(int(draws), generator=model.generator)
+        assert snapshot.has_drawn() == draws
 
 
 @pytest.mark.parametrize("tag, fields", [

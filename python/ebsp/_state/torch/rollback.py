@@ -85,6 +85,8 @@ def _find_change(x: Any, before: Any) -> list[Any]:
             if key not in before or before[key] is not y)]
     if isinstance(now, list):
         return [now] * (list(map(id, now)) != list(map(id, before)))
+    if isinstance(now, Tensor):  # its pickle names the address of its memory
+        return [now] * (not now.equal(before))
     return [now] * (pickle.dumps(now) != pickle.dumps(before))
 
 
