@@ -42,9 +42,10 @@ verdict="no difference found"
 # bats test_tags=extra
 @test "a metric that the first passes do not show makes the run go back" {
     script_shares 1:1
-    alone rare
+    alone rare >lines
     expect 0 run -r run -n 2 -p "$restless" "${command[@]}"
     stderr_has "split calls, because the script has used a cached value"
+    diff <(grep ^score lines) <(grep ^score <<<"$output")
     equals_alone
     stdout_has "result: $verdict"
 }

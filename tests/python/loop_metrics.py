@@ -280,7 +280,8 @@ def rare():
     """The first look comes after the first passes."""
     def each(model, x, y):
         scores, i = compute(model, x, y), next(count)
-        return scores[range(2), y].tolist() if i % 12 == 11 else None
+        if i % 12 == 11:
+            print("score", round(scores[range(2), y].sum().item(), 3))
 
     count = iter(range(len(X) * EPOCHS))
     return train(each, epochs=EPOCHS)

@@ -13,7 +13,7 @@ import weakref
 from collections import Counter
 from dataclasses import dataclass, field
 from functools import partial
-from typing import Any, Collection, Mapping
+from typing import Any, Callable, Collection, Mapping
 
 import torch
 from torch import Tensor
@@ -82,6 +82,8 @@ class Uses:
         self.used: set[str] = set()  # the names of tensors
         self.varying: set[str] = set()  # and those of plain values
         self.has_misled = False  # the script has used a value that is not true
+        # This comes before the script gets the first such value.
+        self.on_misleading: Callable[[], None] = lambda: None
         self._bytes: dict[str, int] = {}  # by name
         self._first: dict[str, Any] = {}  # plain values and shapes, by name
         # These modules keep something of their inputs, and are never skipped.
@@ -117,7 +119,9 @@ class Uses:
 
     def note_use(self, mark: Mark) -> None:
         self.used |= mark.names
-        self.has_misled |= mark.is_made_up
+        if mark.is_made_up and not self.has_misled:
+            self.has_misled = True
+            self.on_misleading()
 
     def is_news(self, mark: Mark) -> bool:
         return not mark.names <= self.used or (mark.is_made_up

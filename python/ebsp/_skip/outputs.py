@@ -14,6 +14,7 @@ import os
 from typing import Any, Iterable, Sequence
 
 from .. import _process, _tree
+from .._follow import readings
 from .._follow.loop import Role
 from .._follow.uses import Turn, Uses
 from .._lockstep.torch.run import TorchRun
@@ -38,6 +39,7 @@ class Outputs:
         self._run, self._group, self._replica = run, run.group, replica
         self._uses, self._channel = uses, channel
         self._turn, self._is_paused = Turn(), False
+        uses.on_misleading = self._report
         with names.for_training():
             watched.watch_compiled(uses.flows)
             names.on_undo(uses.flows.unmark_all)
@@ -159,7 +161,9 @@ class Outputs:
         self._report()
 
     def _report(self) -> None:
-        if self._uses.has_misled and self._group.is_active:
+        """The script might act on such a value, so it must not go on."""
+        if (self._uses.has_misled and self._group.is_active
+                and readings.is_of_loop()):
             reason = "the script has used a cached value of a skipped pass"
             self._group.avoid(reason, is_new=True)
             self._group.doubt(
