@@ -10,6 +10,8 @@
 #define GAINING 1.05
 /* A worker has computed little below this part of the busiest one's samples. */
 #define LITTLE  0.1
+/* A worker that has missed most steps may have had a few very long ones. */
+#define LATE    0.9
 #define SHORT_S 0.1 /* of a step, whose sharing may cost more than it saves */
 
 static const json_t *
@@ -140,7 +142,7 @@ print_measured_cause(FILE *to, const struct benefit *b, const json_t *w)
         fprintf(to,
                 ", because the training was over before it could take part: %s",
                 too_short);
-    else if (present_s < b->longest_s / 2 && has_missed_most(b, w))
+    else if (has_missed_most(b, w) && present_s < LATE * b->longest_s)
         fprintf(to, ", because it has taken part for only %s of %s: %s",
                 str_duration(part, present_s), str_duration(all, b->longest_s),
                 too_short);
