@@ -47,6 +47,16 @@ have_equal_models() { cmp <(tail -n 1 model-0) <(tail -n 1 model-1); }
     run -1 grep 'share one card' run/log
 }
 
+# The five are for a split call's inputs, outputs and their gradient, and for both
+# directions of the all-reduce.  Skipped passes add one to these two, for the losses.
+# bats test_tags=heavy,live
+@test "an unchanged loop waits five times in a step, and three times if it accumulates" {
+    need_standin
+    script_shares 1:1
+    expect 0 run -r run -n 2 -p "$restless" -- "$python" "$programs/standin_waits.py"
+    stdout_has 'waits: 5 3'
+}
+
 # bats test_tags=heavy,live,extra
 @test "the test of the cut passes LoRA on bfloat16, in the memory of the script" {
     need_standin

@@ -61,12 +61,12 @@ _lockstep:     helpers _patch _client _objects _tree _generators _advice
                _collectives _loop _accumulation
 
 _journal:      helpers _patch _client _objects _tree _generators _state
-_follow:       helpers _patch _objects _tree _generators _process _state _data
-               _sync
+_follow:       helpers _patch _objects _tree _generators _process _device
+               _state _data _sync
 _split:        helpers _patch _objects _tree _generators _device _group _state
                _sync _collectives _lockstep
 _skip:         helpers _patch _client _progress _tree _generators _advice
-               _process _group _state _data _membership _sync _lockstep
+               _process _device _group _state _data _membership _sync _lockstep
                _journal _follow _split
 _checks:       helpers _patch _objects _generators _advice _process _group
                _state _data _sync _accumulation _lockstep _follow _skip

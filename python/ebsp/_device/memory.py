@@ -9,6 +9,7 @@ from typing import Any, Iterable
 import torch
 from torch import Tensor
 
+from .. import _nested
 from .._client.client import Client
 from .._error import Error
 
@@ -114,6 +115,28 @@ def find_gpus(device: torch.device) -> Any:
 def synchronize(device: torch.device) -> None:
     if gpus := find_gpus(device):
         gpus.current_stream(device).synchronize()
+
+
+def download(value: Any) -> Any:
+    """A value like this one, with its plain tensors in main memory. The host
+    waits once for each GPU, however many tensors that has."""
+    def begin(x: Any) -> Any:
+        if not (type(x) is Tensor and x.is_cuda and x.layout == torch.strided):
+            return x
+        devices.add(x.device)
+        return x.detach().to("cpu", non_blocking=True)
+
+    devices: set[torch.device] = set()
+    value = _nested.convert(value, begin)
+    for device in devices:
+        synchronize(device)
+    return value
+
+
+def upload(x: Tensor, like: Tensor) -> Tensor:
+    """As `x.to(like)`, without a wait for the kernels of a GPU. CUDA copies
+    memory that is not pinned before it returns."""
+    return x.to(like, non_blocking=like.is_cuda)
 
 
 def refuse_capture(device: torch.device) -> None:

@@ -16,6 +16,7 @@ import torch
 from torch import Tensor
 from torch.nn import Module, Parameter
 
+from .._device.memory import upload
 from .._patch import loops, pytorch
 from .._script import find_site
 from .._state.torch.tensors import as_list
@@ -277,7 +278,8 @@ class Calls:
                 self.losses.append(x.detach().flatten() / scale)
             elif len(true := next(self._true_losses, ())) == x.numel() and (
                     not self.uses.is_in_metric):
-                x.data = x.new_tensor([scale * y for y in true]).view(x.shape)
+                x.data = upload(x.new_tensor([scale * y for y in true],
+                                             device="cpu"), x).view(x.shape)
 
     # ---- the backward pass ----
 

@@ -14,6 +14,7 @@ from __future__ import annotations
 import math
 from typing import Any, Callable, Tuple
 
+from .._device.memory import download
 from .._group.cuts import Cut
 from .._group.group import Group, Result
 from .._group.passes import Pass, Passes
@@ -206,10 +207,10 @@ class Blocks:
         return self._is_on_trial
 
     def write_metrics(self) -> Any:
-        losses = self._own_losses.items() if self._group.size > 1 else ()
+        losses = download(self._own_losses if self._group.size > 1 else {})
         return {"position": self._position, "weight": self._get_weight(),
                 "losses": [(batch, [x.tolist() for x in tensors])
-                           for batch, tensors in losses],
+                           for batch, tensors in losses.items()],
                 **self._outputs.write(self._own_losses),
                 **self._buffers.write()}
 

@@ -57,12 +57,20 @@ class Account:
         # The times of forward passes, as this worker would need them alone.
         self._whole_ns = self._split_ns = 0.0
         self._times: list[tuple[float, float]] = []  # after each mini-batch
+        # The mini-batch in hand stands for so many. Timing it would hold up a
+        # GPU, so after the first ones only those of a power of two count.
+        self._weight = 1
 
     # ---- calls ----
 
+    def begin_batch(self) -> None:
+        n = self._n_in_company
+        self._weight = 1 if n <= _TOLD_AT else 0 if n & (n - 1) else n
+
     def _read_clock(self) -> int:
-        synchronize(self._run.tensors.devices[0])
-        return self._group.read_clock()
+        if self._weight:
+            synchronize(self._run.tensors.devices[0])
+        return self._weight * self._group.read_clock()
 
     def begin_whole(self) -> None:
         self._whole_ns -= self._read_clock()
@@ -95,7 +103,7 @@ class Account:
     def note_split(self, n_rows: int, plan: Plan, row_ns: float) -> None:
         if not self._n_rows:
             self._n_rows, self._least = n_rows, plan.least
-        self._split_ns += n_rows * row_ns
+        self._split_ns += self._weight * n_rows * row_ns
         self._saved += max(plan.saved, 0)
 
     def note_obstacle(self, seconds: float, module: str, reason: str) -> None:

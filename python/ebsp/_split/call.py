@@ -19,6 +19,7 @@ from torch import Tensor
 from torch.nn import Module
 
 from .. import _abi
+from .._device.memory import upload
 from .._digest import derive_seed
 from .._error import Error
 from .._lockstep.torch.run import TorchRun
@@ -285,7 +286,7 @@ class Call:
             if self._asks[i]:
                 found.append(torch.zeros_like(x) if known else None)
                 for rows, y in known.items():
-                    take(found[-1], axis, rows).add_(y.to(x))
+                    take(found[-1], axis, rows).add_(upload(y, x))
         return found + [None] * len(self._parameters)
 
     def derive(self, gradients: Gradients) -> Gradients:
@@ -339,7 +340,7 @@ def _refuse_second_pass(tensors: Sequence[Tensor]) -> Form:
 def _derive(part: _Part, gradients: Gradients,
             options: Mapping[str, Any]) -> Gradients:
     """`options` are those of the script's backward pass."""
-    pairs = [(y, x.to(y)) for x, y in zip(gradients, part.outputs)
+    pairs = [(y, upload(x, y)) for x, y in zip(gradients, part.outputs)
              if x is not None and y.requires_grad]
     if options.get("inputs"):
         options = {**options, "inputs": [

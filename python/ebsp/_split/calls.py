@@ -118,6 +118,7 @@ class Calls:
     def begin_batch(self, batch: int, is_on: bool) -> None:
         self._batch, self._n_split, self._only_evaluates = batch, 0, False
         self.channel.begin_batch()
+        self.account.begin_batch()
         self._switch(is_on)
 
     def begin_evaluation(self) -> None:

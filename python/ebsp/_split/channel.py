@@ -9,6 +9,7 @@ from time import monotonic, monotonic_ns
 from typing import Any
 
 from .. import _tree
+from .._device.memory import download
 from .._group.meetings import exchange_in_pieces
 from .._lockstep.torch.run import TorchRun
 
@@ -37,7 +38,6 @@ class Channel:
 
     def __init__(self, run: TorchRun) -> None:
         self._group, self._meetings = run.group, run.meetings
-        self._wait_for_device = run.gradients.wait_for_device
         self._n_begun = 0  # mini-batches since the last backward pass
         self._trip, self._byte = _NEAR_TRIP, _NEAR_BYTE
 
@@ -49,9 +49,7 @@ class Channel:
 
     def exchange(self, stage: Stage, code: int, value: Any) -> dict[int, Any]:
         """The values of all members by rank, or none if some are elsewhere."""
-        parts = _tree.pack(value)
-        if parts[1:]:  # their copies would wait, and that is no cost of a call
-            self._wait_for_device()
+        parts = _tree.pack(download(value))  # that wait is no cost of a call
         began_ns = monotonic_ns()
         place = self._n_begun, stage, code >> 1, 0
         notes = exchange_in_pieces(

@@ -6,6 +6,8 @@ from typing import Iterator, Mapping, NamedTuple, Optional, Sequence, Tuple
 
 from torch import Tensor
 
+from .._device.memory import upload
+
 # An axis, and how many of its entries a row has. A tensor without rows has
 # None: every part gets all of it, or gives all of it.
 Axis = Optional[Tuple[int, int]]
@@ -83,5 +85,5 @@ def join(like: Tensor, axis: Axis, parts: Mapping[range, Tensor]) -> Tensor:
         strides[i], step = step, step * max(shape[i], 1)
     whole = like.new_empty_strided(shape, strides)
     for rows, x in parts.items():
-        take(whole, axis, rows).copy_(x)
+        take(whole, axis, rows).copy_(upload(x, like))
     return whole

@@ -11,7 +11,7 @@ from torch.nn import Module
 
 from ..._patch import pytorch
 from .anatomy import is_dense
-from .table import fingerprint
+from .table import fingerprint, fingerprint_all
 
 _STATISTICS = "running_mean", "running_var", "num_batches_tracked"
 
@@ -27,24 +27,22 @@ def list_slots(model: Module) -> Iterator[tuple[str, Any, str]]:
                 yield name, holder, key
 
 
-def _describe(x: Tensor | None, with_writes: bool) -> Any:
+def describe_all(model: Module, with_writes: bool) -> dict[str, Any]:
     """Only the numbers show a write through `data`. The count of writes also
     shows one that has no effect yet."""
-    if x is None:
-        return None
-    return (x.shape, is_dense(x) and fingerprint(x), with_writes and (
+    found = {name: holder[key] for name, holder, key in list_slots(model)}
+    dense = {name: x for name, x in found.items()
+             if x is not None and is_dense(x)}
+    sums = dict(zip(dense, fingerprint_all(dense.values())))
+    return {name: x is not None and (x.shape, sums.get(name), with_writes and (
         id(x), x.is_inference() or pytorch.get_version(x)))
-
-
-def describe_all(model: Module, with_writes: bool) -> dict[str, Any]:
-    return {name: _describe(holder[key], with_writes)
-            for name, holder, key in list_slots(model)}
+        for name, x in found.items()}
 
 
 def _describe_attribute(x: Any) -> Any:
     """A tensor with a graph serves only the pass that has made it."""
     if isinstance(x, Tensor):
-        return x.requires_grad or _describe(x, with_writes=False)
+        return x.requires_grad or (x.shape, is_dense(x) and fingerprint(x))
     if type(x) in (list, dict, deque):
         return len(x)
     return repr(x) if type(x) in (int, float) else None

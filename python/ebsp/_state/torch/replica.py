@@ -30,7 +30,7 @@ from .constants import Constants
 from .kinds import Kinds
 from .objects import States
 from .scalers import Scalers, is_scaler
-from .table import as_real, fingerprint, list_parameters
+from .table import as_real, fingerprint_all, list_parameters
 from .tensors import Tensors
 from .untrained import Untrained
 from .wrappers import list_nested, list_states
@@ -172,9 +172,9 @@ class Replica:
         self._memory.finish()
 
     def fingerprint(self) -> int:
-        return digest(
-            fingerprint(x.cpu().float() if x.dtype == torch.float64 else x)
-            for x in self._tensors.trained)
+        return digest(fingerprint_all(
+            x.cpu().float() if x.dtype == torch.float64 else x
+            for x in self._tensors.trained))
 
     def stamp(self) -> object:
         buffers = [x.get() for x in self._tensors.buffers

@@ -12,6 +12,7 @@ from torch.optim import Optimizer
 
 from ... import _abi
 from ..._client.client import Entry
+from ..._device.memory import download
 from ..._digest import digest
 from ..._error import Error
 from ..._patch import pytorch
@@ -41,8 +42,7 @@ def list_parameters(opt: Optimizer) -> list[Tensor]:
     return [x for group in opt.param_groups for x in group["params"]]
 
 
-def fingerprint(tensor: Tensor) -> int:
-    """The sum of the bits of its numbers, which is exact on every device."""
+def _add_bits(tensor: Tensor) -> Tensor | int:
     if not is_dense(tensor):
         return digest(sorted(
             str(fingerprint(x) if isinstance(x, Tensor) else x)
@@ -50,7 +50,7 @@ def fingerprint(tensor: Tensor) -> int:
     bits = as_integers(strip(tensor))
     dtype = torch.promote_types(bits.dtype, torch.int32)
     if bits.dtype == dtype or bits.numel() <= _PIECE:
-        return int(bits.sum(dtype=dtype))
+        return bits.sum(dtype=dtype)
     # PyTorch would copy all to the type of the sum. A new copy for each piece
     # would fragment the heap, so one buffer serves them all.
     wide = bits.new_empty(_PIECE, dtype=dtype)
@@ -58,7 +58,17 @@ def fingerprint(tensor: Tensor) -> int:
     for piece in pytorch.cut(bits, _PIECE):
         total += wide[:piece.numel()].view(piece.shape).copy_(piece).sum(
             dtype=dtype)
-    return int(total)
+    return total
+
+
+def fingerprint(tensor: Tensor) -> int:
+    """The sum of the bits of its numbers, which is exact on every device."""
+    return int(_add_bits(tensor))
+
+
+def fingerprint_all(tensors: Iterable[Tensor]) -> list[int]:
+    """It waits only once for a GPU."""
+    return list(map(int, download(list(map(_add_bits, tensors)))))
 
 
 def _can_copy(wrapper: Tensor) -> bool:
