@@ -23,6 +23,7 @@ struct run {
     struct machine machine[2];
     struct gain_step step; /* without seconds and samples */
     double exchange_s, jitter;
+    bool times_all; /* also the first steps of a size */
     struct rng rng;
     struct gain_meter meter;
     double seconds;
@@ -60,7 +61,7 @@ make_steps(struct run *r, int n, int first, int second)
             part[k] = (struct gain_part){
                 .rank = k,
                 .samples = (uint64_t)samples[k],
-                .is_timed = i >= 2,
+                .is_timed = i >= 2 || r->times_all,
                 .train_s = time_of(r, m, samples[k]) * noise + m->extra_s,
                 .away_s = m->away_s,
                 .slowness = 1};
@@ -231,6 +232,20 @@ test_accumulation(void)
     r.step.is_whole = false;
     make_steps(&r, 92, 28, 28);
     expect(&r, 0, 140, 0.01, "whole ones show what cut ones cost");
+}
+
+/* Its first steps compare gradients, so four passes take as long as five. */
+static void
+test_single_slow_step(void)
+{
+    struct run r = {.machine = {{.pass_s = 0.13}, {.pass_s = 0.325}},
+                    .step = {.batches = 7, .total = 1, .is_whole = true},
+                    .times_all = true};
+
+    r.machine[0].extra_s = 0.13;
+    make_steps(&r, 1, 4, 3);
+    make_steps(&r, 30, 5, 2);
+    expect(&r, 0, 31 * 7 * 0.13, 0.05, "one slow step shows no fixed cost");
 }
 
 /* One timed step with three mini-batches is all that tells the fixed cost. */
@@ -470,6 +485,7 @@ main(void)
     test_planned(30, 0, 0, "the fast worker gets the long mini-batches");
     test_planned(1, 0.8, 0, "a free worker takes over");
     test_planned(1, 0, 60, "a pause in a planned window counts once");
+    test_single_slow_step();
     test_short_noisy_runs();
     test_alike_workers();
     test_other_work();

@@ -18,7 +18,8 @@
 #define MOST_JITTER  0.3
 /* An estimate with a larger relative error is given as a bound. */
 #define MOST_ERROR 0.1
-/* A fixed cost above the usual one has to be so many errors away from that. */
+/* A fixed cost above the usual one has to be so many errors away from that, and
+ * to rest on more than a single step of a size. */
 #define SURPRISE 3
 /* If a smaller size takes so many times as long as a larger one, the speed of
  * the machine has changed between them. */
@@ -49,7 +50,7 @@ get_usual(const struct alone *a)
 static struct alone_level
 get_level(const struct alone *a)
 {
-    struct alone_level level = {a->size, a->recent[0]};
+    struct alone_level level = {a->size, a->recent[0], a->n_same > 1};
 
     for (uint64_t i = 1; i < a->n_same && i < ALONE_RECENT; i++)
         level.seconds = fmin(level.seconds, a->recent[i]);
@@ -110,6 +111,7 @@ note_change(struct alone *a)
     for (k = a->n_changes++; k > 0 && a->change[k - 1].fixed > c.fixed; k--)
         a->change[k] = a->change[k - 1];
     a->change[k] = c;
+    a->has_repeated_change |= a->before.is_repeated && now.is_repeated;
 }
 
 /* A single step that was not timed says nothing about its size. */
@@ -246,9 +248,11 @@ alone_estimate(const struct alone *a, double usual_fixed)
     double usual_error_s =
         most.seconds -
         (isinf(usual_fixed) ? most.own_s : scale(a, usual_fixed).seconds);
+    bool shows_more = a->has_repeated_change &&
+                      usual.seconds - t.seconds > SURPRISE * error_s;
 
     if (error_s <= MOST_ERROR * t.seconds)
-        return usual.seconds - t.seconds > SURPRISE * error_s ? t : usual;
+        return shows_more ? t : usual;
     /* A few slow steps can look like any fixed cost, so only the estimate
      * without one is a bound. */
     most.is_bound = usual_error_s > MOST_ERROR * most.seconds;

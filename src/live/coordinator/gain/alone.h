@@ -28,6 +28,7 @@ struct alone_step {
 /* The least seconds of a piece of one size. */
 struct alone_level {
     double size, seconds;
+    bool is_repeated; /* by a second step */
 };
 
 /* Zeroed: it has seen no step. */
@@ -42,6 +43,7 @@ struct alone {
         double fixed, weight;
     } change[ALONE_CHANGES]; /* the weightiest, in the order of `fixed` */
     unsigned n_changes;
+    bool has_repeated_change;    /* both of its levels are */
     double sum_jitter, n_jitter; /* relative differences of like steps */
 
     /* These are the timed steps, by the ratio of `size` to `whole`. */
