@@ -9,7 +9,7 @@
 #define LOSING  0.95
 #define GAINING 1.05
 /* A worker has computed little below this part of the busiest one's samples. */
-#define LITTLE  0.1
+#define LITTLE 0.1
 /* A worker that has missed most steps may have had a few very long ones. */
 #define LATE    0.9
 #define SHORT_S 0.1 /* of a step, whose sharing may cost more than it saves */

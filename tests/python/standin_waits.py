@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Prints how often an unchanged loop waits for its GPU in a usual step, without
-gradient accumulation and with it."""
+"""Prints how often an unchanged loop waits for its GPU in a usual step,
+without gradient accumulation and with it."""
 import statistics
 from itertools import pairwise
 

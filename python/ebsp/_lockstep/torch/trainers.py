@@ -116,8 +116,11 @@ class Planner:
                 and self._can_split())
 
     def _may_go_back(self) -> bool:
-        """A trainer's checkpoint has no journal, which a replay would need."""
-        return not self._run.group.has_checkpoint and self._can_split()
+        """A trainer's checkpoint has no journal, which a replay would need.
+        What a lost lead has taken with it says nothing against the cut."""
+        group = self._run.group
+        return self._can_split() and not (group.has_checkpoint
+                                          or group.has_lost_lead)
 
     def begin_pass(self, window: Window, task: Task) -> Any:
         """Comes before each pass, and returns its rows."""
