@@ -16,7 +16,8 @@ verdict="no difference found"
         no_loader clipped_early two_optimizers scaled counted \
         two_phases autocast inferred late normalized lengths
     [[ $output != *"none were compared"* ]]
-    grep -E '^accumulating loaded (.*) computed \1$' <<<"$output"
+    # It loads only what it computes, and the two last samples of each of three epochs.
+    awk '$1 == "accumulating" && $3 >= $5 && $3 <= $5 + 6' <<<"$output" | grep .
 }
 
 # bats test_tags=extra

@@ -240,10 +240,12 @@ class SkippingRun(TorchRun):
         self.skipping.split.account.report(self.skipping.n_live)
 
     def end_training(self) -> None:
+        self.skipping.outputs.pause()
         self._close()
         super().end_training()
 
     def leave(self, error: BaseException | None) -> None:
+        self.skipping.outputs.pause()
         with contextlib.suppress(Lost):
             if error is None and not self.group.client.is_waiting:
                 self._close()

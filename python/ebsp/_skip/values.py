@@ -166,8 +166,9 @@ class Values:
         group = self._group
         if self._run.membership.is_live:
             self._journal.send()
-        saved = self._variables.save(self._loop.accumulates and (
-            self.is_within_step or self._journal.is_in_turn))
+        with self._loop.calls.uses.flows.hidden():
+            saved = self._variables.save(self._loop.accumulates and (
+                self.is_within_step or self._journal.is_in_turn))
         if saved["spared"]:
             group.judge(_abi.REPORT_SAME, _SUMS)
         if self._has_lead_part and self._variables.has_model(saved):
