@@ -66,8 +66,8 @@ loses() {
 # bats test_tags=torches,heavy
 @test "several networks, penalties, checkpoints and unlike data give the lead's model" {
     splits 2 gan weighed_by_gradient adversarial checkpoints reentrant autocast \
-        attacked attacked_often attacked_later adapter outer_adapter other_data other_rates \
-        lead_evaluates dropout
+        attacked attacked_often attacked_later adapter outer_adapter other_data \
+        other_data_later other_rates lead_evaluates dropout
     stdout_has "apart from the random numbers of dropout"
 }
 

@@ -47,14 +47,14 @@ have_equal_models() { cmp <(tail -n 1 model-0) <(tail -n 1 model-1); }
     run -1 grep 'share one card' run/log
 }
 
-# The five are for a split call's inputs, outputs and their gradient, and for both
-# directions of the all-reduce.  Skipped passes add one to these two, for the losses.
+# The three are for a split call's outputs, for their gradient, and for the gradients that
+# go into the all-reduce.  Skipped passes have the last of these, and one for the losses.
 # bats test_tags=heavy,live
-@test "an unchanged loop waits five times in a step, and three times if it accumulates" {
+@test "an unchanged loop waits three times in a step, and twice if it accumulates" {
     need_standin
     script_shares 1:1
     expect 0 run -r run -n 2 -p "$restless" -- "$python" "$programs/standin_waits.py"
-    stdout_has 'waits: 5 3'
+    stdout_has 'waits: 3 2'
 }
 
 # bats test_tags=heavy,live,extra

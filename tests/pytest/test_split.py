@@ -33,24 +33,27 @@ def test_a_mask_as_long_as_the_mini_batch_may_have_no_rows():
     assert [(1, 1), None] in guesses
 
 
+def sketch(tensors):
+    return sketches.read(sketches.sketch_inputs(tensors))
+
+
 @pytest.mark.parametrize("seed", range(20))
 def test_a_sketch_tells_rounding_from_other_data(seed):
     torch.manual_seed(seed)
     x = torch.randn(4, random.Random(seed).randint(2, 3000))
     other_row = torch.cat([x[:3], torch.randn_like(x[:1])])
-    own = sketches.sketch_inputs([x])
-    assert [sketches.are_close(own, sketches.sketch_inputs([y])) for y in (
+    own = sketch([x])
+    assert [sketches.are_close(own, sketch([y])) for y in (
         x * (1 + 1e-6 * torch.randn_like(x)), x.flip(0), x.flip(1), other_row)
     ] == [True, False, False, False]
 
 
 def test_a_sketch_sees_one_other_token_and_bears_an_infinite_mask():
     ids, mask = torch.randint(50000, (8, 512)), torch.full((9, 9), -torch.inf)
-    own = sketches.sketch_inputs([ids, mask.triu(1)])
+    own = sketch([ids, mask.triu(1)])
     assert sketches.are_close(own, own)
     ids[5, 300] += 1
-    assert not sketches.are_close(own,
-                                  sketches.sketch_inputs([ids, mask.triu(1)]))
+    assert not sketches.are_close(own, sketch([ids, mask.triu(1)]))
 
 
 def test_a_form_keeps_the_classes_of_its_containers():

@@ -606,6 +606,12 @@ def other_data():
                              for x, y in epochs()))
 
 
+def other_data_later():
+    """By then the workers compare their inputs only after each call."""
+    return fit(layers(), batches=((x.flip(1) if RANK and i % 9 == 8 else x, y)
+                                  for i, (x, y) in enumerate(epochs())))
+
+
 def other_rates():
     """A schedule follows the losses, and a worker has other labels."""
     def loss(scores, y):

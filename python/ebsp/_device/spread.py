@@ -68,6 +68,9 @@ class Spread(Mapped):
     def mark_writes(self) -> Mark:
         return _Marks(x.mark_writes() for x in self._parts)
 
+    def mark_reads(self) -> Mark:
+        return _Marks(x.mark_reads() for x in self._parts)
+
     def finish(self) -> None:
         for part in self._parts:
             part.finish()

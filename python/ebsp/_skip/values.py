@@ -19,7 +19,7 @@ from .._journal.journal import SAMPLES, SEEDS, Journal
 from .._journal.variables import Lack, Variables
 from .._lockstep.torch.run import TorchRun
 from .._patch import names
-from .._split.sketches import are_close, sketch_inputs
+from .._split import sketches
 from .._state.torch.anatomy import is_dense
 from .._state.torch.replica import Replica
 from .._state.torch.table import fingerprint
@@ -134,8 +134,10 @@ class Values:
         numbers. A replay loads its first mini-batches in any case."""
         self._n_loads += 1
         if self._n_loads <= _COMPARED_LOADS:
-            own = sketch_inputs(list(filter(is_dense, list_tensors(batch))))
-            is_same = are_close(own, self._journal.recall(SAMPLES, own))
+            own = sketches.read(sketches.sketch_inputs(
+                list(filter(is_dense, list_tensors(batch)))))
+            is_same = sketches.are_close(own,
+                                         self._journal.recall(SAMPLES, own))
             self._has_other_samples |= self._has_other_seeds and not is_same
 
     # ---- replays ----

@@ -92,8 +92,7 @@ class Account:
         self._is_able = True
 
     def note_unable(self, module: str) -> None:
-        """The last call could be split, were it not for the lead's rows."""
-        self._is_able = self._n_rows > 0
+        """A call could be split, were it not for the lead's rows."""
         self.note_obstacle(math.inf, module, _OTHER_DATA)
 
     def note_failure(self) -> None:

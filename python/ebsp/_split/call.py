@@ -19,15 +19,15 @@ from torch import Tensor
 from torch.nn import Module
 
 from .. import _abi
-from .._device.memory import upload
+from .._device.memory import download, upload
 from .._digest import derive_seed
 from .._error import Error
 from .._lockstep.torch.run import TorchRun
 from .._patch import batch_norm, loops, pytorch
+from . import sketches
 from .channel import Channel, Stage
 from .forms import Form, can_put_off, put_off
 from .plans import Plan, join, resize, take, take_input
-from .sketches import find_rounding
 from .testing import OTHER_ROWS
 from .trials import Failure, are_alike, take_snapshot
 
@@ -46,6 +46,16 @@ class Owner(Protocol):
 
     def differentiate(self, call: Call, gradients: Gradients) -> Gradients:
         """Autograd has come to the call's node; see Call.derive."""
+
+
+class Kind(Protocol):
+    """The calls that have one plan."""
+
+    def keep_whole(self, plan: Plan) -> None:
+        """Later ones cannot be split, and the plan says why."""
+
+    def distrust(self) -> None:
+        """The members have to compare their tensors before each later one."""
 
 
 class Task(NamedTuple):
@@ -70,6 +80,15 @@ class _Part(NamedTuple):
     outputs: list[Tensor]
 
 
+class _Note(NamedTuple):
+    """What a member tells of its part."""
+
+    outputs: list[Tensor]
+    plain: str  # the other outputs
+    sketched: list[sketches.Sketch]  # see Call.make
+    rounding: float
+
+
 class Joined(torch.autograd.Function):  # type: ignore[misc]
     """Its inputs are the arguments and parameters that ask for a gradient."""
 
@@ -86,19 +105,19 @@ class Joined(torch.autograd.Function):  # type: ignore[misc]
 
 
 class Call:
-    def __init__(self, owner: Owner, module: Module, arguments: Form,
+    def __init__(self, owner: Owner, module: Module,
+                 parameters: Sequence[Tensor], arguments: Form,
                  compute: Callable[[Sequence[Tensor]], Form], task: Task,
-                 keep_whole: Callable[[Plan], None]) -> None:
-        """`compute` makes the call with other tensors. `keep_whole` gets a
-        plan for later calls of this kind, if they cannot be split."""
+                 kind: Kind) -> None:
+        """`compute` makes the call with other tensors."""
         self.owner, self.task, self._module = owner, task, module
-        self._compute, self._keep_whole = compute, keep_whole
+        self._compute, self._kind = compute, kind
         self._run, self._group = owner.run, owner.run.group
         self._inputs = arguments.tensors
         self._asks = [x.requires_grad and torch.is_grad_enabled()
                       for x in self._inputs]
         further = (self._run.tensors.trained[i] for i in task.plan.further)
-        self._parameters = [x for x in (*module.parameters(), *further)
+        self._parameters = [x for x in (*parameters, *further)
                             if x.requires_grad]
         self._versions = self._sum_versions()
         self._autocast = loops.save_autocast()
@@ -106,6 +125,7 @@ class Call:
         self.has_spanned = False  # a BatchNorm has had the rows of the others
         self.is_joined = False  # the output has the rows of the others
         self._has_norm = self._has_drawn = self._was_given = False
+        self._has_computed = False  # its rows
 
     @property
     def is_open(self) -> bool:
@@ -122,10 +142,26 @@ class Call:
 
     # ---- the forward pass ----
 
-    def make(self, given: Sequence[Tensor] | None) -> tuple[Any] | None:
+    def make(self, given: Sequence[Tensor] | None,
+             sketch: Callable[[], list[Tensor]]) -> tuple[Any] | None:
         """`given` has the lead's rows for this member, if its own ones differ.
-        Returns the output, or None if the script has to make the call."""
-        group, rows = self._group, self.task.get_rows(self._group.rank)
+        `sketch` describes the tensors that are not compared yet. Returns the
+        output, or None if the script has to make the call."""
+        try:
+            return (self._share(given, sketch),)
+        except Failure as failure:
+            if self._has_norm:
+                self._group.note_other_statistics()
+            if str(failure):
+                self._kind.keep_whole(Plan(str(failure)))
+        if not self._has_computed:
+            return None
+        with self._repeating(None):  # the own part has freed its memory
+            return (self._compute(self._inputs).value,)
+
+    def _share(self, given: Sequence[Tensor] | None,
+               sketch: Callable[[], list[Tensor]]) -> Any:
+        rows = self.task.get_rows(self._group.rank)
         inputs = self._take_inputs(rows)
         if given:
             inputs = [torch.empty_like(x).copy_(y).requires_grad_(
@@ -137,23 +173,15 @@ class Call:
             raise
         except Exception:  # the whole call will show if the script has a fault
             own = None
-        try:
-            outputs = self._gather(own)
-        except Failure as failure:
-            if self._has_norm:
-                group.note_other_statistics()
-            if str(failure):
-                self._keep_whole(Plan(str(failure)))
-            if not own:
-                return None
-            with self._repeating(None):
-                return (self._compute(self._inputs).value,)
+        self._has_computed = own is not None
+        outputs = self._gather(own, sketch)
         assert own
         self.is_joined, self._was_given = True, bool(given)
         if self._has_drawn:
-            group.judge(_abi.REPORT_SAME, "the random numbers of dropout")
-        return (own.fill(self._connect(_Part(inputs, own.tensors), outputs),
-                         self._put_off(own.objects)),)
+            self._group.judge(_abi.REPORT_SAME,
+                              "the random numbers of dropout")
+        return own.fill(self._connect(_Part(inputs, own.tensors), outputs),
+                        self._put_off(own.objects))
 
     def _take_inputs(self, rows: range) -> list[Tensor]:
         return [take_input(x, axis, rows)
@@ -181,35 +209,49 @@ class Call:
                 self._has_drawn |= not new.equal(x.get_state())
                 x.set_state(old)
 
-    def _gather(self, own: Form | None) -> list[Tensor]:
+    def _gather(self, own: Form | None,
+                sketch: Callable[[], list[Tensor]]) -> list[Tensor]:
         """All members come to the same result. The failure has no text if one
-        is lost. A reentrant checkpoint makes a call without gradients, and
-        repeats it as a whole, with other dropout."""
+        is lost, or had other tensors. A reentrant checkpoint makes a call
+        without gradients, and repeats it as a whole, with other dropout."""
         number, plan, parts = self.task
         note: Any = "a part has failed"
         if self._has_drawn and not torch.is_grad_enabled():
             note = "it has dropout, but no gradient"
         elif own and len(own.tensors) == len(plan.outputs) and all(
                 map(can_put_off, own.objects)):
-            note = [[x.detach() for x in own.tensors], repr(own.plain)]
+            outputs = [x.detach() for x in own.tensors]
+            copies, sketched = download([outputs, sketch()])
+            note = list(_Note(copies, repr(own.plain), sketches.read(sketched),
+                              sketches.find_rounding(outputs)))
         told = self.owner.channel.exchange(Stage.OUTPUTS, number, note)
         if told.keys() != parts.keys():
             raise Failure("")
         if reasons := [x for x in told.values() if isinstance(x, str)]:
             raise Failure(max(reasons))
-        assert own
-        of_lead, plain = told[self._group.lead]
-        for rank, (tensors, theirs) in told.items():
-            if theirs != plain or not all(
-                    list(x.shape) == resize(y.shape, axis,
-                                            len(self.task.get_rows(rank)))
-                    if axis else are_alike(x, y, find_rounding([x, y]))
-                    for x, y, axis in zip(tensors, of_lead, plan.outputs)):
+        notes = {rank: _Note(*x) for rank, x in told.items()}
+        self._check(notes)
+        found = {rows: outputs if rank == self._group.rank
+                 else notes[rank].outputs
+                 for rank, rows in parts.items() if rows}
+        return [join(x, axis, {rows: y[i] for rows, y in found.items()})
+                if axis else x.clone()
+                for i, (x, axis) in enumerate(zip(outputs, plan.outputs))]
+
+    def _check(self, notes: Mapping[int, _Note]) -> None:
+        of_lead, axes = notes[self._group.lead], self.task.plan.outputs
+        if not all(sketches.are_close(x.sketched, of_lead.sketched)
+                   for x in notes.values()):
+            self._kind.distrust()
+            raise Failure("")
+        rounding = max(x.rounding for x in notes.values())
+        for rank, note in notes.items():
+            n_rows = len(self.task.get_rows(rank))
+            if note.plain != of_lead.plain or not all(
+                    list(x.shape) == resize(y.shape, axis, n_rows) if axis
+                    else are_alike(x, y, rounding) for x, y, axis
+                    in zip(note.outputs, of_lead.outputs, axes)):
                 raise Failure(OTHER_ROWS)
-        return [join(x.detach(), axis, {rows: told[rank][0][i] for rank, rows
-                                        in parts.items() if rows})
-                if axis else x.detach().clone()
-                for i, (x, axis) in enumerate(zip(own.tensors, plan.outputs))]
 
     def _connect(self, own: _Part, outputs: list[Tensor]) -> Sequence[Tensor]:
         """Returns the outputs with their node in the script's graph."""
@@ -230,8 +272,8 @@ class Call:
         """An object of an unknown class, such as the cache of a language
         model, is seldom used in a training. So it does not travel."""
         def compute(i: int) -> Any:
-            self._keep_whole(Plan("the script uses an output that is no "
-                                  "tensor"))
+            self._kind.keep_whole(Plan("the script uses an output that is no "
+                                       "tensor"))
             if not found:
                 with torch.set_grad_enabled(has_gradient), self._repeating(
                         range(self.task.n_rows)):
@@ -293,7 +335,8 @@ class Call:
         """The result for the call's node without any other member, and without
         adding to any parameter. That is for torch.autograd.grad, and can be
         differentiated again."""
-        self._keep_whole(Plan("torch.autograd.grad goes through it", True))
+        self._kind.keep_whole(Plan("torch.autograd.grad goes through it",
+                                   True))
         with torch.enable_grad(), self._repeating(range(self.task.n_rows)):
             inputs = [x.view_as(x) for x in self._inputs]
             outputs = self._compute(inputs).tensors

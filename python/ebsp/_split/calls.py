@@ -5,15 +5,22 @@ The lead tests each kind of call. It repeats the test now and then, and when
 the script has changed a setting of the call. It tells the plan before each
 call that is split. A call that stays whole needs no message until its next
 test, and the calls of its children are tried in its place.
+
+A call counts only if the members had the same arguments and weights in it.
+They compare these before the first calls of a kind, and can then still get
+the lead's rows. That waits for their devices, so once they have agreed a few
+times they compare them with the outputs instead.
 """
 from __future__ import annotations
 
 import contextlib
+import math
 import os
 import sys
 import traceback
 import weakref
 from dataclasses import dataclass, field
+from functools import partial
 from time import monotonic
 from typing import Any, Callable, Hashable, Iterator, Sequence
 
@@ -27,14 +34,13 @@ from .._error import Error
 from .._lockstep.torch.run import TorchRun
 from .._patch import batch_norm, loops, pytorch
 from .._script import find_caller, get_module
-from . import testing
+from . import sketches, testing
 from .account import Account, divide
 from .call import Call, Gradients, Normalize, Task
 from .channel import Channel, Stage
 from .forms import Form
 from .passes import Passes
 from .plans import Plan, count_rows, take
-from .sketches import are_close, sketch_inputs, sketch_weights
 from .testing import Test, Work, count_bytes, read_settings
 from .trials import SHARED, Failure
 
@@ -43,6 +49,7 @@ _RETRY = 4  # calls, after the lead has not come to one
 _MOST_KINDS = 16  # of one module
 _MOST_SETTINGS = 4  # with which one kind is tested, before it stays whole
 _LEAST_TRIPS = 2
+_TRUSTED = 4  # calls with equal tensors, before these are compared afterwards
 _MOST_CREDIT, _MOST_DEBT = 1.0, 0.3  # seconds; see Calls._count_evaluation
 # One timing cannot show whether a program with calls of less than so many
 # seconds gains. Its calls may each cost a little more than they save, and the
@@ -54,7 +61,8 @@ _Compute = Callable[[Sequence[Tensor]], Form]
 
 @dataclass
 class _Kind:
-    """The calls of a module from one line, with arguments of one form."""
+    """The calls of a module from one line, with arguments of one form. See
+    call.Kind."""
 
     code: int  # it is the same in all members
     plan: Plan = Plan("it is not tested")
@@ -65,9 +73,14 @@ class _Kind:
     seconds: float = 0  # of the whole call, in the last test
     settings: set[int] = field(default_factory=set)  # that have passed
     veto: Plan | None = None  # which no later test changes
+    trace: int = 0  # of the last test, if that has passed; see Snapshot.trace
+    n_agreed: float = 0  # calls in which all members had the same tensors
 
     def keep_whole(self, plan: Plan) -> None:
         self.veto, self.n_left = plan, 0
+
+    def distrust(self) -> None:
+        self.n_agreed = -math.inf
 
     def meet(self, settings: int) -> None:
         """No call is split under settings that have not passed a test."""
@@ -138,6 +151,7 @@ class Calls:
             for kinds in self._kinds.values():
                 for kind in kinds.values():
                     kind.n_left = 0
+                    kind.n_agreed = min(kind.n_agreed, 0)
 
     def check_pass(self) -> None:
         """A backward pass begins."""
@@ -259,6 +273,8 @@ class Calls:
                compute: _Compute) -> None:
         group, name = self._group, type(module).__name__
         test = Test(module, arguments, compute, self.run)
+        if kind.was_split and kind.n_tests < len(_WAITS):
+            test.rely_on(kind.plan, kind.trace)
         try:
             self._is_testing = True
             with self.computing(test.trials.normalize):
@@ -284,7 +300,7 @@ class Calls:
         if plan.reason:
             self.account.note_obstacle(test.seconds, name, plan.reason)
             kind.settings.clear()
-        kind.plan, kind.was_split = plan, False
+        kind.plan, kind.was_split, kind.trace = plan, False, test.trace
         kind.seconds, kind.has_norm = test.seconds, test.trials.has_norm
         kind.n_left = _WAITS[min(kind.n_tests, len(_WAITS) - 1)]
         kind.n_tests += 1
@@ -307,8 +323,13 @@ class Calls:
     def _split(self, kind: _Kind, module: Module, arguments: Form,
                compute: _Compute) -> tuple[Any] | None:
         group, tensors = self._group, arguments.tensors
-        own = {} if group.leads and kind.plan.reason else self._describe(
-            module, arguments)
+        parameters: list[Tensor] = list(module.parameters())
+        sketch = partial(self._sketch, module, parameters, tensors)
+        own: dict[str, Any] = {}
+        if not (group.leads and kind.plan.reason):
+            own["form"] = _digest_form(parameters, arguments)
+            if kind.n_agreed < _TRUSTED or not torch.is_grad_enabled():
+                own["sketches"] = sketches.read(sketch())
         if group.leads:
             own["order"] = self._write_order(kind, tensors)
             own["pays"] = self._credit > -_MOST_DEBT
@@ -329,31 +350,31 @@ class Calls:
                                        kind.plan.reason)
         if kind.plan.reason or not self._agrees(module, task, told):
             return None
-        is_ready, given = self._get_rows(module, task, tensors, [
-            rank for rank, x in told.items()
-            if not are_close(x["inputs"], of_lead["inputs"])])
+        is_late = not all("sketches" in x for x in told.values())
+        is_ready, given = (True, None) if is_late else self._compare(
+            kind, module, task, tensors,
+            {rank: x["sketches"] for rank, x in told.items()})
         if not is_ready:
             return None
-        call, began_ns = Call(self, module, arguments, compute, task,
-                              kind.keep_whole), group.read_clock()
-        if (output := call.make(given)) and call.is_joined:
+        self.account.note_able()
+        if sum(map(bool, task.parts.values())) < 2:
+            return None
+        call, began_ns = Call(self, module, parameters, arguments, compute,
+                              task, kind), group.read_clock()
+        output = call.make(given, sketch if is_late else list)
+        if output and call.is_joined:
             self._count(kind, call, group.read_clock() - began_ns)
         return output
 
-    def _describe(self, module: Module, arguments: Form) -> dict[str, Any]:
+    def _sketch(self, module: Module, parameters: list[Tensor],
+                tensors: list[Tensor]) -> list[Tensor]:
         """The run itself keeps the weights equal that it trains. But only the
         lead may have loaded its best ones for an evaluation."""
-        has_gradient, is_trained = torch.is_grad_enabled(), self._is_trained
-        parameters: list[Tensor] = list(module.parameters())
-        weights = ([x for x in parameters if not is_trained(x)] if has_gradient
+        weights = ([x for x in parameters if not self._is_trained(x)]
+                   if torch.is_grad_enabled()
                    else [*parameters, *module.buffers()])
-        return {"form": digest([
-            *(list(x.shape) for x in arguments.tensors),
-            *(x for x in arguments.plain
-              if not isinstance(x, (torch.dtype, torch.device))),
-            sum(x.requires_grad for x in parameters)]),
-            "inputs": sketch_inputs(arguments.tensors),
-            "weights": sketch_weights(weights)}
+        return sketches.sketch_inputs(tensors) + sketches.sketch_weights(
+            weights)
 
     def _is_trained(self, parameter: Tensor) -> bool:
         return parameter.requires_grad and self.run.tensors.has(parameter)
@@ -385,12 +406,27 @@ class Calls:
             self.account.note_obstacle(self._longest, name, "the workers call "
                                        "it with other shapes")
             return False
-        if not all(are_close(x["weights"], of_lead["weights"])
-                   for x in told.values()):
+        return True
+
+    def _compare(self, kind: _Kind, module: Module, task: Task,
+                 tensors: list[Tensor],
+                 told: dict[int, list[sketches.Sketch]]) -> tuple[bool, Any]:
+        """Returns what `_get_rows` does. The sketches of the arguments come
+        before those of the weights."""
+        def list_odd(which: slice) -> list[int]:
+            return [rank for rank, x in told.items() if not sketches.are_close(
+                x[which], told[self._group.lead][which])]
+
+        kind.n_agreed += 1
+        if list_odd(slice(None)):
+            kind.distrust()
+        if list_odd(slice(len(tensors), None)):
             self._note_other_weights(module)
-            return False
-        self.account.note_able()
-        return sum(map(bool, task.parts.values())) > 1
+            return False, None
+        if sum(map(bool, task.parts.values())) < 2:
+            return True, None
+        return self._get_rows(module, task, tensors,
+                              list_odd(slice(len(tensors))))
 
     def _note_other_weights(self, module: Module) -> None:
         """No all-reduce completes the gradients of such parameters."""
@@ -427,12 +463,21 @@ class Calls:
     def _count(self, kind: _Kind, call: Call, own_ns: int) -> None:
         task, rank = call.task, self._group.rank
         kind.was_split = True
+        if call.has_spanned:  # which changes the running statistics at once
+            kind.distrust()
         if kind.has_norm and self.run.batch_norm.cost.is_local:
             self.run.batch_norm.note_local()
         if call.is_open:
             self.passes.add(call)
         self.account.note_split(task.n_rows, task.plan,
                                 own_ns / len(task.get_rows(rank)))
+
+
+def _digest_form(parameters: list[Tensor], arguments: Form) -> int:
+    return digest([*(list(x.shape) for x in arguments.tensors),
+                   *(x for x in arguments.plain
+                     if not isinstance(x, (torch.dtype, torch.device))),
+                   sum(x.requires_grad for x in parameters)])
 
 
 def _find_line() -> int:

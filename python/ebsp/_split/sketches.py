@@ -9,6 +9,7 @@ from typing import Iterable, List, Sequence
 import torch
 from torch import Tensor
 
+from .._device.memory import download
 from .._patch import pytorch
 from .._sketches import spread
 
@@ -38,14 +39,20 @@ def _make_factors(dtype: torch.dtype, device: torch.device) -> Tensor:
                              ).to(device, dtype) * 2 + 1
 
 
-def sketch(x: Tensor) -> Sketch:
+def make_finite(x: Tensor) -> Tensor:
+    """An additive mask has infinite or huge numbers, which spoil any sum."""
+    return x.detach().float().nan_to_num().clamp_(-1e9, 1e9)
+
+
+def _sketch(x: Tensor, rounding: float) -> Tensor:
     """Sums with random factors keep the distance between two tensors, and
     also show a mirrored picture or another order of the rows."""
     x = x.detach().as_subclass(Tensor)
     x = torch.view_as_real(x) if x.is_complex() else x
-    rounding = (max(1e-5, 2 * torch.finfo(x.dtype).eps)
-                if x.is_floating_point() else 0.0)
-    flat = (x.float() if rounding else x.cpu().double()).reshape(-1)
+    if x.is_floating_point():
+        flat = make_finite(x).reshape(-1)
+    else:  # not every device has numbers of 64 bits
+        flat, rounding = (x if x.is_cuda else x.cpu()).double().reshape(-1), 0
     while len(flat) > _SUMS:
         width = min(_WIDTH, -(-len(flat) // _SUMS))
         n, factors = len(flat) // width, _make_factors(flat.dtype, flat.device)
@@ -54,32 +61,28 @@ def sketch(x: Tensor) -> Sketch:
         torch.mv(flat[:n * width].view(n, width), factors[:width], out=sums)
         sums[-1] += (rest * factors[:len(rest)]).sum()
         flat = sums
-    return [rounding, *flat.tolist()]
+    return torch.cat([flat.new_full([1], rounding), flat])
 
 
-def make_finite(x: Tensor) -> Tensor:
-    """An additive mask has infinite or huge numbers, which spoil any sum."""
-    return x.detach().float().nan_to_num().clamp(-1e9, 1e9)
-
-
-def sketch_inputs(tensors: Sequence[Tensor]) -> list[Sketch]:
+def sketch_inputs(tensors: Sequence[Tensor]) -> list[Tensor]:
     """They may have come through many layers."""
-    found = []
-    for x in tensors:
-        rounding, *sums = sketch(x)
-        if not all(map(math.isfinite, sums)):
-            _, *sums = sketch(make_finite(x))
-        found.append([rounding and find_rounding([x]), *sums])
-    return found
+    return [_sketch(x, find_rounding([x])) for x in tensors]
 
 
-def sketch_weights(tensors: Sequence[Tensor]) -> list[Sketch]:
+def sketch_weights(tensors: Sequence[Tensor]) -> list[Tensor]:
     """The first numbers of a few tensors stand for all."""
     plain = [x for x in tensors if x.is_floating_point() and x.numel()
              and x.layout == torch.strided and pytorch.has_memory(x)
              and not x.is_meta]
-    return [sketch(next(pytorch.cut(plain[i].detach(), _SUMS)))
+    return [_sketch(next(pytorch.cut(plain[i].detach(), _SUMS)),
+                    max(1e-5, 2 * torch.finfo(plain[i].dtype).eps))
             for i in spread(len(plain), _FOR_WEIGHTS)]
+
+
+def read(sketches: Sequence[Tensor]) -> list[Sketch]:
+    """Until now they were on their devices, and nothing has waited for them.
+    """
+    return [x.tolist() for x in download(list(sketches))]
 
 
 def are_close(own: Sequence[Sketch], others: Sequence[Sketch]) -> bool:

@@ -58,7 +58,14 @@ class Test:
         self._trained = run.tensors.trained
         self.trials = Trials(module, compute, run)
         self._rounding = self._warm_seconds = 0.0
+        self._passed: tuple[Plan, int] = Plan(), 0
         self.seconds = 0.0  # of the whole call
+        self.trace = 0  # see Snapshot.trace
+
+    def rely_on(self, plan: Plan, trace: int) -> None:
+        """The call has passed a test with this trace. If it still has that,
+        only values have changed, and the forward pass is tested alone."""
+        self._passed = plan, trace
 
     def make_plan(self, weigh: Callable[[Work], Plan], least: int) -> Plan:
         """`weigh` says whether a split saves time. No part will have fewer
@@ -67,7 +74,7 @@ class Test:
             guesses = self._check_call()
             with self.trials.holding_still():
                 whole = self.trials.make(self._arguments.tensors)
-                self.seconds = whole.seconds
+                self.seconds, self.trace = whole.seconds, whole.trace
                 if (weighed := weigh(self._describe_work(whole))).reason:
                     return weighed
                 further = self._find_further(whole.leaves)
@@ -116,6 +123,13 @@ class Test:
         """The failure of the likeliest guess explains most."""
         self._rounding = find_rounding(whole.outputs,
                                        self.trials.snapshot.types)
+        passed, trace = self._passed
+        if trace == whole.trace:
+            rows = range(passed.least)
+            self._compare(whole, self._run_part(passed.inputs, rows), passed,
+                          rows)
+            self._test_rows(whole, passed)
+            return passed
         failures = []
         for axes in guesses:
             try:
@@ -138,9 +152,7 @@ class Test:
         self._compare(whole, self._run_part(axes, last), plan, last)
         if not any(plan.outputs):
             raise Failure("no output has rows")
-        dependence = Dependence(self.trials, self._arguments.tensors, plan,
-                                self._rounding)
-        self._warm_seconds = dependence.test_rows(whole).seconds
+        dependence = self._test_rows(whole, plan)
         if whole.has_gradient:
             dependence.test_gradients(list(dict.fromkeys(
                 [*self._module.parameters(), *whole.leaves])))
@@ -151,7 +163,13 @@ class Test:
                 return plan._replace(least=1)
         return plan
 
-    def _run_part(self, axes: list[Axis], rows: range) -> Trial:
+    def _test_rows(self, whole: Trial, plan: Plan) -> Dependence:
+        dependence = Dependence(self.trials, self._arguments.tensors, plan,
+                                self._rounding)
+        self._warm_seconds = dependence.test_rows(whole).seconds
+        return dependence
+
+    def _run_part(self, axes: Sequence[Axis], rows: range) -> Trial:
         return self.trials.make([take_input(x, axis, rows) for x, axis
                                  in zip(self._arguments.tensors, axes)])
 

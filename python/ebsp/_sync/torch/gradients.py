@@ -321,7 +321,9 @@ class Gradients:
     def _finish_gradients(self, result: Result,
                           dense: dict[int, Tensor]) -> None:
         self._take_result(result, dense)
-        self._memory.finish()
+        reads = self._memory.mark_reads()
+        reads.wait()
+        self._group.hold_result(lambda: reads.query() or reads.synchronize())
         if result.counts:
             self._scalers.rescale(self._group, result.present)
         if result.factor != 1:

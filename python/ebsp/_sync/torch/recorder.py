@@ -9,6 +9,7 @@ from typing import Any, Iterator, Mapping
 import torch
 from torch import Tensor
 
+from ..._device.memory import download
 from ..._patch import pytorch
 from ..._state.torch.table import as_real
 from ..._state.torch.tensors import as_list
@@ -18,23 +19,36 @@ _WIDTH = 251  # of a projection; a prime, so that no matrix has such rows
 _N_PIECES, _LEAST_PIECE = 32, 1 << 14  # in which a tensor is projected
 
 
-def project(gradient: Tensor) -> Any:
-    """A few sums of its numbers with random signs, in main memory. That is
-    linear, and keeps the norm to about 5 %."""
+@functools.lru_cache(maxsize=256)
+def _draw_signs(n: int, device: torch.device) -> Tensor:
+    with torch.inference_mode(False):
+        bits = torch.empty(n, dtype=torch.float32, device="cpu").random_(
+            2, generator=torch.Generator().manual_seed(0))
+        return (2 * bits - 1).to(device)
+
+
+def _project_on_device(gradient: Tensor) -> Tensor:
     if gradient.is_sparse:
         gradient = gradient.cpu().to_dense()
     x = as_real(gradient)
     if x.numel() <= _WIDTH:
-        return x.flatten().cpu().double().clone()
-    generator, total = torch.Generator().manual_seed(0), torch.zeros(
-        _WIDTH, dtype=torch.float32, device=x.device)
-    for piece in x.chunk(min(x.numel() // _LEAST_PIECE + 1, _N_PIECES)):
-        rows = total.new_zeros(-(-piece.numel() // _WIDTH), _WIDTH)
+        return x.flatten().to(torch.promote_types(x.dtype, torch.float32),
+                              copy=True)
+    pieces = x.chunk(min(x.numel() // _LEAST_PIECE + 1, _N_PIECES))
+    counts = [-(-piece.numel() // _WIDTH) for piece in pieces]
+    total = torch.zeros(_WIDTH, dtype=torch.float32, device=x.device)
+    for piece, signs in zip(pieces,
+                            _draw_signs(sum(counts), x.device).split(counts)):
+        rows = total.new_zeros(len(signs), _WIDTH)
         rows.view(-1)[:piece.numel()].view(piece.shape).copy_(piece)
-        bits = torch.empty(len(rows), 1, device="cpu").random_(
-            2, generator=generator)
-        total += rows.mul_((2 * bits - 1).to(rows)).sum(0)
-    return total.cpu().double()
+        total += rows.mul_(signs[:, None]).sum(0)
+    return total
+
+
+def project(gradient: Tensor) -> Any:
+    """A few sums of its numbers with random signs, in main memory. That is
+    linear, and keeps the norm to about 5 %."""
+    return _project_on_device(gradient).cpu().double()
 
 
 class Recorder:
@@ -49,6 +63,7 @@ class Recorder:
         self._stack = contextlib.ExitStack()
         self._leaves: set[Tensor] = set()
         self._depth = 0
+        self._taken: list[tuple[str, Tensor]] = []  # still on their devices
         # Beside older gradients a new one is dropped when the next comes, and
         # the two largest old ones of each device make room for these two.
         older = sorted((x.grad for x in parameters.values()
@@ -71,6 +86,8 @@ class Recorder:
                 self._stack.enter_context(_in_main_memory(gradient))
             self._stack.callback(self._drop_last)  # before those come back
             yield
+        for name, x in download(self._taken):
+            self._add(name, x.double() / self._factor)
 
     def _set_aside(self, leaf: Tensor) -> None:
         if leaf not in self._leaves:
@@ -97,7 +114,7 @@ class Recorder:
         self._drop_last()
         self._last = parameter
         if gradient is not None:
-            self._add(name, project(gradient) / self._factor)
+            self._taken.append((name, _project_on_device(gradient)))
 
     def _drop_last(self) -> None:
         if self._older and self._last is not None:
