@@ -395,6 +395,8 @@ nobase_dist_hook_DATA = \
 	python/ebsp/selftest/__main__.py \
 	python/ebsp/selftest/checks.py \
 	python/ebsp/selftest/privacy.py \
+	python/ebsp/selftest/race.py \
+	python/ebsp/selftest/racer.py \
 	python/ebsp/selftest/runs.py \
 	python/ebsp/selftest/scene.py \
 	python/ebsp/selftest/script.py \

@@ -189,8 +189,8 @@ torch.ones(1).to(1)'
     PYTHONPATH=$PYTHONPATH:$programs/standin_site TMPDIR=$PWD \
         PATH=$EBSP_BUILDDIR:$PATH \
         "$python" -m ebsp.selftest --quick cut whole bfloat16 scaler processor \
-        spread resume kill memory job exchange | tee report
-    grep -qx '11 ok' report
+        spread unchanged resume kill memory job exchange loop | tee report
+    grep -qx '13 ok' report
     grep -q '^GPU 1: stand-in 1' report
     [ "$(grep -c / report)" -eq 0 ]
 }

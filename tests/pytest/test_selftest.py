@@ -75,3 +75,52 @@ def test_an_interrupt_keeps_the_logs_of_a_failure(monkeypatch, tmp_path, first,
         monkeypatch.setattr(command, name, mock.Mock())
     assert command.main() == 130
     assert len(list(tmp_path.iterdir())) == n_folders
+
+
+def run_race(monkeypatch, together, parts=(), gpus="7,3"):
+    """GPU 3 and a large part need 10 ms for a step, and any other card 25 ms.
+    Returns the finding, and what each process was given."""
+    def race(plan, ranks, launcher=()):
+        started.append((plan, ranks))
+        is_fast = (plan["parts"] == [50] if parts
+                   else ranks[0]["CUDA_VISIBLE_DEVICES"] == "3")
+        seconds = (together if launcher else 0.008 if len(ranks) > 1
+                   else 0.01 if is_fast else 0.025)
+        return {"marks": [(i, i * seconds + min(i, 4)) for i in range(10)],
+                "output": "1.30 times as fast as worker 0 alone"}
+
+    started = []
+    monkeypatch.setenv("CUDA_VISIBLE_DEVICES", gpus)
+    runs = mock.Mock(race=race, make_folder=lambda: "pipes")
+    machine = {"device": "cuda", "gpus": gpus.split(",")}
+    return Checks(runs, machine, False, parts).loop(), started
+
+
+def test_the_race_gives_the_faster_card_the_lead_and_its_share(monkeypatch):
+    finding, (*_, (_, of_ebsp), (plan, of_ddp)) = run_race(monkeypatch, 0.0075)
+    assert finding == (
+        "1.33 times as fast as the faster card alone (10 ms a step), of 1.40 "
+        "at most; the run's estimate from its start: 1.30; DDP has 1.25")
+    assert [x["CUDA_VISIBLE_DEVICES"] for x in of_ebsp + of_ddp] == [
+        "3,7", "3", "7"]
+    assert plan["share"] == pytest.approx(1 / 1.4)
+    with pytest.raises(Failure, match="0.50 times"):
+        run_race(monkeypatch, 0.02)
+    with pytest.raises(Skip, match="two GPUs, or --parts"):
+        run_race(monkeypatch, 0.01, gpus="7")
+
+
+def test_a_race_on_parts_has_a_service_of_its_own(monkeypatch, tmp_path):
+    service = tmp_path / "nvidia-cuda-mps-control"
+    monkeypatch.setenv("PATH", str(tmp_path))
+    with pytest.raises(Failure, match="does not start"):
+        run_race(monkeypatch, 0.01, (20, 50), "7")
+    service.write_text('#!/bin/sh\n[ $# = 1 ] || read -r order\n'
+                       'echo "$1$order $CUDA_MPS_PIPE_DIRECTORY" >>"$0.log"\n')
+    service.chmod(0o755)
+    _, started = run_race(monkeypatch, 0.01, (20, 50), "7")
+    assert [plan["parts"] for plan, _ in started] == [
+        [20], [50], [50, 20], [50, 20]]
+    assert {x["CUDA_MPS_PIPE_DIRECTORY"] for _, ranks in started
+            for x in ranks} == {"pipes"}
+    assert service.with_suffix(".log").read_text() == "-d pipes\nquit pipes\n"

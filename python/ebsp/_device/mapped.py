@@ -43,6 +43,12 @@ class Mark(Protocol):
         """The device's next work waits for it, and the host does not."""
 
 
+def await_mark(mark: Mark) -> None:
+    """For a mark that the device has mostly passed."""
+    if not mark.query():
+        mark.synchronize()
+
+
 class _Passed:
     def query(self) -> bool:
         return True

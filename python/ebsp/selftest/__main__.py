@@ -14,7 +14,7 @@ from collections import Counter
 from pathlib import Path
 from typing import Any, Sequence
 
-from .checks import CHECKS, Checks, Skip
+from .checks import CHECKS, RACE, Checks, Skip
 from .privacy import hide_names
 from .runs import Failure, Runs
 
@@ -31,10 +31,16 @@ def _read_options() -> argparse.Namespace:
         epilog="checks:\n" + "\n".join(f"  {name:<10} {check.__doc__}"
                                        for name, check in CHECKS.items()))
     parser.add_argument("checks", nargs="*", metavar="CHECK",
-                        help="make only these checks")
+                        help='make only these checks; "race" stands for the '
+                        "last four")
     parser.add_argument("--quick", action="store_true",
                         help="measure with a small model, also on a GPU")
+    parser.add_argument("--parts", type=int, nargs=2, default=(),
+                        choices=range(1, 100), metavar="PERCENT",
+                        help="race on two parts of the first GPU")
     options = parser.parse_args()
+    options.checks = [name for x in options.checks
+                      for name in (RACE if x == "race" else [x])]
     for name in options.checks:
         if name not in CHECKS:
             parser.error(f'no check "{name}": expected {", ".join(CHECKS)}')
@@ -85,7 +91,7 @@ def main() -> int:
         runs = Runs(_find_program(), folder)
         machine = runs.describe_machine()
         _print_machine(machine)
-        checks = Checks(runs, machine, options.quick)
+        checks = Checks(runs, machine, options.quick, options.parts)
         _make_checks(runs, checks, options.checks or list(CHECKS), counts)
     except Failure as reason:
         sys.exit(f"the self-test cannot begin: {hide_names(str(reason))}")

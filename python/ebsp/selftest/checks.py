@@ -3,11 +3,12 @@
 Failure or Skip."""
 from __future__ import annotations
 
+import importlib.util
 import math
-import re
 from statistics import median
 from typing import Any, Callable, Sequence
 
+from .race import Card, Race, find_estimate, list_cards
 from .runs import Failure, Outcome, Runs
 from .scene import Scene, Worker
 
@@ -39,14 +40,22 @@ def _expect(is_right: bool, finding: str) -> str:
     return finding
 
 
-def _compare(outcome: Outcome, expected: dict[str, Any], precision: str,
-             name: str = "the script alone") -> str:
+def _measure_error(seen: dict[str, Any], expected: dict[str, Any]) -> float:
     moved = math.dist(expected["first"], expected["last"])
-    errors = [math.dist(x["last"], expected["last"]) / (moved or math.nan)
-              for x in outcome.workers]
+    return math.dist(seen["last"], expected["last"]) / (moved or math.nan)
+
+
+def _judge(errors: Sequence[float], precision: str,
+           name: str = "the script alone") -> str:
     limit = _TOLERANCE[precision]
     return _expect(all(error <= limit for error in errors),
                    f"{max(errors):.1e} from {name} (limit {limit:.0e})")
+
+
+def _compare(outcome: Outcome, expected: dict[str, Any], precision: str,
+             name: str = "the script alone") -> str:
+    return _judge([_measure_error(x, expected) for x in outcome.workers],
+                  precision, name)
 
 
 def _time_step(ends: Sequence[float]) -> float:
@@ -59,17 +68,26 @@ class Checks:
     """Two workers have a GPU each, or share the only one, or have none."""
 
     def __init__(self, runs: Runs, machine: dict[str, Any],
-                 is_quick: bool) -> None:
+                 is_quick: bool, parts: Sequence[int] = ()) -> None:
+        """With `parts` the race has these percentages of the first GPU."""
         self._runs, self._machine = runs, machine
         self._device, self._n_gpus = machine["device"], len(machine["gpus"])
         self._large = self._busy = _LARGE_ON_CPU
         if self._n_gpus and not is_quick:
             self._large, self._busy = _LARGE_ON_GPU, _BUSY_ON_GPU
         self._plain = Worker(self._device)
+        # A GPU's convolutions round their factors to the bits of float16.
+        self._of_convolutions = "float16" if self._n_gpus else "float32"
+        self._cards = list_cards(self._n_gpus, parts)
+        self._is_quick = is_quick or not self._n_gpus
 
     def _need_gpu(self) -> None:
         if not self._n_gpus:
             raise Skip("it needs a GPU")
+
+    def _need_cuda(self) -> None:
+        if self._device == "xpu":
+            raise Skip("its program is written for CUDA")
 
     def _equal_alone(self, scene: Scene, lead: Worker,
                      other: Worker | None = None) -> str:
@@ -112,6 +130,17 @@ class Checks:
         return _compare(outcome, self._runs.train_alone(_SMALL, spread),
                         "float32")
 
+    def unchanged(self) -> str:
+        """so do loops that know nothing of ebsp"""
+        self._need_cuda()
+        cards, errors = [Card(self._cards[i].gpu) for i in (0, -1)], []
+        for scene in "loop", "norm", "accumulate":
+            race = Race(self._runs, scene, cards, is_small=True)
+            seen = race.run_together(cards, _SMALL.steps, may_rest=False)
+            errors.append(_measure_error(
+                seen, race.run_alone(cards[0], _SMALL.steps)))
+        return _judge(errors, self._of_convolutions)
+
     def resume(self) -> str:
         """so does a run that is stopped and resumed"""
         outcome = self._runs.train(_SMALL, [self._plain] * 2, "pause")
@@ -153,11 +182,8 @@ class Checks:
         """ebsp train --device gives the model of the native engine"""
         first, native, own = (self._runs.train_job(*x) for x in (
             ("native", 1e-30), ("native", 0.02), (self._device, 0.02)))
-        error = math.dist(own, native) / math.dist(first, native)
-        # A GPU's convolutions round their factors to the bits of float16.
-        limit = _TOLERANCE["float16" if self._n_gpus else "float32"]
-        return _expect(error <= limit, f"{error:.1e} from the native engine "
-                       f"(limit {limit:.0e})")
+        return _judge([math.dist(own, native) / math.dist(first, native)],
+                      self._of_convolutions, "the native engine")
 
     def exchange(self) -> str:
         """measures how much of the exchange the backward pass hides"""
@@ -181,13 +207,11 @@ class Checks:
         alone = self._time_alone(scene)
         gain = alone / _time_step(
             max((x["ends"] for x in outcome.workers), key=len))
-        claimed = re.findall(
-            r"(?:at most )?[\d.]+ times as fast as worker \d+", outcome.output)
         taken = " and ".join(str(len(x["ends"])) for x in outcome.workers)
         return gain, (
             f"{gain:.2f} times as fast as worker 0 alone "
             f"({1e3 * alone:.0f} ms a step); the run's estimate from its "
-            f"start: {claimed[-1] if claimed else 'none'}; the workers took "
+            f"start: {find_estimate(outcome.output)}; the workers took "
             f"{taken} steps")
 
     def gain(self) -> str:
@@ -207,8 +231,41 @@ class Checks:
         return _expect(gain >= _LEAST_GAIN,
                        f"{finding} (a gain below {_LEAST_GAIN} fails)")
 
+    # ---- the race ----
 
+    def _race(self, scene: str, has_ddp: bool = True) -> str:
+        self._need_cuda()
+        if len(self._cards) < 2:
+            raise Skip("it needs two GPUs, or --parts")
+        finish = Race(self._runs, scene, self._cards,
+                      self._is_quick).run(has_ddp)
+        if self._is_quick:
+            return f"{finish.describe()}; not judged, as the model is tiny"
+        return _expect(finish.gain >= _LEAST_GAIN, finish.describe())
+
+    def loop(self) -> str:
+        """races an unchanged loop with ViT-B"""
+        return self._race("loop")
+
+    def norm(self) -> str:
+        """and with ResNet-50, whose BatchNorm is exact only under ebsp"""
+        return self._race("norm")
+
+    def accumulate(self) -> str:
+        """and with GPT-2, which accumulates gradients"""
+        return self._race("accumulate")
+
+    def trainer(self) -> str:
+        """and that model under the Trainer of Hugging Face"""
+        if not all(map(importlib.util.find_spec,
+                       ("transformers", "accelerate"))):
+            raise Skip("it needs transformers and accelerate")
+        return self._race("trainer", has_ddp=False)
+
+
+RACE = "loop", "norm", "accumulate", "trainer"
 CHECKS: dict[str, Callable[[Checks], str]] = {x.__name__: x for x in (
     Checks.cut, Checks.whole, Checks.bfloat16, Checks.scaler, Checks.processor,
-    Checks.spread, Checks.resume, Checks.kill, Checks.memory, Checks.job,
-    Checks.exchange, Checks.gain)}
+    Checks.spread, Checks.unchanged, Checks.resume, Checks.kill, Checks.memory,
+    Checks.job, Checks.exchange, Checks.gain, Checks.loop, Checks.norm,
+    Checks.accumulate, Checks.trainer)}

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Starts the self-test's script, alone and under `ebsp run`, and jobs."""
+"""Starts the self-test's scripts, alone and under `ebsp run`, and jobs."""
 from __future__ import annotations
 
 import array
@@ -7,6 +7,7 @@ import contextlib
 import json
 import os
 import re
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -44,7 +45,7 @@ class Runs:
         self.purpose = "machine"  # begins the names of the next runs' folders
 
     def describe_machine(self) -> dict[str, Any]:
-        script, program = (self._call(self._make_folder(), *command)
+        script, program = (self._call(self.make_folder(), *command)
                            for command in (_SCRIPT,
                                            (self._program, "--version")))
         line = next(x for x in script.splitlines() if x.startswith("{"))
@@ -52,23 +53,45 @@ class Runs:
 
     def train_alone(self, scene: Scene, worker: Worker) -> dict[str, Any]:
         if (scene, worker) not in self._alone:
-            folder = self._make_folder()
+            folder = self.make_folder()
             self._call(folder, *_SCRIPT, json.dumps([scene, [worker], ""]))
             self._alone[scene, worker] = _read(folder / "result-0.json")
         return self._alone[scene, worker]
+
+    def launch(self, n_workers: int, may_rest: bool, replaces: bool = False,
+               options: Sequence[str] = ()) -> list[str]:
+        """The words before a command. A run that names no hosts would take
+        those of a Slurm allocation."""
+        return [self._program, "run", "-r", "run",
+                "--hosts", f"local:{n_workers}",
+                "-p", "balance" if may_rest else "balance:leave_out=0",
+                "--on-worker-loss", "replace" if replaces else "abort",
+                *options, "--"]
+
+    def race(self, plan: dict[str, Any], ranks: Sequence[dict[str, str]],
+             launcher: Sequence[str] = ()) -> dict[str, Any]:
+        """Starts racer.py once with each of these sets of variables. Returns
+        what the first has seen, and its output."""
+        folder = self.make_folder()
+        shutil.copy(Path(__file__).with_name("racer.py"), folder)
+        command = *launcher, sys.executable, "racer.py", json.dumps(plan)
+        with contextlib.ExitStack() as stack:
+            for rank, variables in reversed(list(enumerate(ranks))):
+                stack.enter_context(_running(folder, command, variables,
+                                             f"output{rank or ''}"))
+        output = (folder / "output").read_text(errors="replace")
+        if not (seen := re.search(r"seen: ({.*})", output)):
+            raise Failure("the program has printed no result")
+        return {**json.loads(seen[1]), "output": output}
 
     def train(self, scene: Scene, workers: Sequence[Worker], fault: str = "",
               may_rest: bool = False, options: Sequence[str] = ()) -> Outcome:
         """With the fault "kill" rank 1 is replaced, and with "pause" the run
         is stopped and resumed."""
-        folder = self._make_folder()
-        # A run that names no hosts would take those of a Slurm allocation.
-        command = [
-            self._program, "run", "-r", "run",
-            "--hosts", f"local:{len(workers)}",
-            "-p", "balance" if may_rest else "balance:leave_out=0",
-            "--on-worker-loss", "replace" if fault == "kill" else "abort",
-            *options, "--", *_SCRIPT, json.dumps([scene, workers, fault])]
+        folder = self.make_folder()
+        command = [*self.launch(len(workers), may_rest, fault == "kill",
+                                options),
+                   *_SCRIPT, json.dumps([scene, workers, fault])]
         if fault == "pause":
             self._stop_at_pause(folder, command)
             command = [self._program, "run", "--resume", "run"]
@@ -79,7 +102,7 @@ class Runs:
 
     def train_job(self, device: str, rate: float) -> Sequence[float]:
         """Returns the parameters after four steps of `ebsp train`."""
-        folder = self._make_folder()
+        folder = self.make_folder()
         (folder / "job.json").write_text(json.dumps(
             {**JOB, "optimizer": {"type": "sgd", "lr": rate}}))
         self._call(folder, self._program, "train", "job.json", "-r", "run",
@@ -101,7 +124,7 @@ class Runs:
         for result in folder.glob("result-*"):
             result.unlink()
 
-    def _make_folder(self) -> Path:
+    def make_folder(self) -> Path:
         return Path(tempfile.mkdtemp("", f"{self.purpose}-", self._folder))
 
     def _call(self, folder: Path, *command: str) -> str:
@@ -111,16 +134,18 @@ class Runs:
 
 
 @contextlib.contextmanager
-def _running(folder: Path,
-             command: Sequence[str]) -> Iterator[subprocess.Popen[bytes]]:
+def _running(folder: Path, command: Sequence[str],
+             variables: dict[str, str] | None = None,
+             log: str = "output") -> Iterator[subprocess.Popen[bytes]]:
     """At its end the context waits for the process, which must succeed."""
     # Python runs in another folder, and has to find the same packages there.
     paths = filter(None, os.environ.get("PYTHONPATH", "").split(os.pathsep))
     # `ebsp train` takes the first python3 in PATH.
     programs = os.path.dirname(sys.executable), *os.get_exec_path()
     environment = {**os.environ, "PATH": os.pathsep.join(programs),
-                   "PYTHONPATH": os.pathsep.join(map(os.path.abspath, paths))}
-    with open(folder / "output", "wb") as output, subprocess.Popen(
+                   "PYTHONPATH": os.pathsep.join(map(os.path.abspath, paths)),
+                   **(variables or {})}
+    with open(folder / log, "wb") as output, subprocess.Popen(
             command, cwd=folder, env=environment, stdin=subprocess.DEVNULL,
             stdout=output, stderr=output) as process:
         try:
@@ -131,7 +156,7 @@ def _running(folder: Path,
         finally:
             process.kill()  # if it still runs; its workers end with it
     if process.returncode:
-        reason = _find_reason((folder / "output").read_text(errors="replace"))
+        reason = _find_reason((folder / log).read_text(errors="replace"))
         raise Failure(f"exit status {process.returncode}: {reason}")
 
 

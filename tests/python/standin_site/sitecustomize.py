@@ -3,6 +3,6 @@
 or for `ebsp train` have the stand-in."""
 import sys
 
-if any(x.endswith(("ebsp.selftest.script", "/ebsp_engine.py"))
+if any(x.endswith(("ebsp.selftest.script", "racer.py", "/ebsp_engine.py"))
        for x in sys.orig_argv):
     import standin  # noqa: F401

@@ -7,7 +7,7 @@ travels, and afterwards `grad` is what it would be alone.
 """
 from __future__ import annotations
 
-from functools import lru_cache
+from functools import lru_cache, partial
 from itertools import compress
 from operator import attrgetter
 from typing import Any, Callable
@@ -16,7 +16,7 @@ import torch
 from torch import Tensor
 
 from ... import _abi, _advice
-from ..._device.mapped import Mapped
+from ..._device.mapped import Mapped, await_mark
 from ..._device.memory import refuse_capture, synchronize
 from ..._device.queue import Queue
 from ..._group.events import Listener
@@ -323,7 +323,7 @@ class Gradients:
         self._take_result(result, dense)
         reads = self._memory.mark_reads()
         reads.wait()
-        self._group.hold_result(lambda: reads.query() or reads.synchronize())
+        self._group.hold_result(partial(await_mark, reads))
         if result.counts:
             self._scalers.rescale(self._group, result.present)
         if result.factor != 1:
