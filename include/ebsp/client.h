@@ -518,7 +518,7 @@ struct ebsp_member {
 #define EBSP_RESULT_NO_SINGLES 8192u
 #define EBSP_RESULT_NO_SLICES  16384u
 #define EBSP_RESULT_NO_CUTS    32768u
-/* Since 1.18.  The job splits calls, so a member that cuts reports TOO_FAR. */
+/* Since 1.18.  After REPORT_SPLITS, a member that cuts reports TOO_FAR. */
 #define EBSP_RESULT_SPLITS 67108864u
 /* Since 1.18.  Members that all start again would go back to a checkpoint. */
 #define EBSP_RESULT_SAVED 134217728u
@@ -740,7 +740,7 @@ enum {
      * flags EBSP_RESULT_NO_*, which all later results repeat. */
     EBSP_REPORT_BAD_SHARE = 14,
     /* Since 1.18, in lockstep.  It cannot be cut, and the text says why.
-     * The job gets "mini_batches": "split", unless it has chosen a way. */
+     * The job goes on in another way, unless it has chosen one. */
     EBSP_REPORT_SPLITS = 34,
     /* Since 1.9, in lockstep.  It has chosen another training than the lead, as
      * the text says.  The run ends this program, and does not replace it. */

@@ -103,6 +103,37 @@ stops() {
     equals_alone
 }
 
+# goes_back CASE: its cut becomes wrong in step 11, after the run's checkpoint.
+goes_back() {
+    alone "$1"
+    hold 9
+    bg log ebsp run -r run -n 2 "${command[@]}"
+    within 200 is_held 0
+    bg saving ebsp ctl run checkpoint
+    while_running grep -q checkpoint run/log
+    release
+    finish "${pids[0]}"
+    cat log
+    [ "$status" -eq 0 ]
+    grep "equal to $1" log
+    grep "one worker computes each mini-batch, because the first" log
+    grep "stop cutting, so all start again: the run goes back by .* to run/checkpoint-" log
+    json_true run/summary.json '.verdict.reasons ==
+        ["the run could go back only to a checkpoint that may have wrong steps"]'
+    # A logger of Lightning takes a new folder at each start.
+    diff <(cd alone && find . | sort) <(cd out && find . | grep -v version_1 | sort)
+}
+
+# bats test_tags=extra
+@test "Lightning goes back to a checkpoint for that, and stops cutting" {
+    goes_back warmed_up
+}
+
+# bats test_tags=extra
+@test "so does the Trainer" {
+    goes_back late
+}
+
 # bats test_tags=extra
 @test "a trainer shares the rows of a single sample" {
     alone series

@@ -19,6 +19,7 @@ from torch.utils.data import DataLoader, IterableDataset
 IS_ALONE = "ALONE" in os.environ
 FOLDER = Path("alone" if IS_ALONE else "out")
 N_EPOCHS, N_SAMPLES, BATCH = 3, 64, 8
+WARM_UP = 10  # steps, after which some losses begin to couple the samples
 
 
 def disturb(step):
@@ -68,7 +69,7 @@ def with_lightning(case, folder):
             if case == "draws":
                 x = x[torch.randint(len(x), [BATCH])]
             is_plain = case == "penalty" or (case == "warmed_up"
-                                             and self.global_step < 10)
+                                             and self.global_step < WARM_UP)
             loss = (self.network(x).square().mean() if is_plain
                     else coupled_loss(self.network, x))
             if case == "penalty":
@@ -116,6 +117,8 @@ def with_hugging_face(case, folder):
             self.network = make_network()
 
         def forward(self, x, labels):
+            if case == "late" and trainer.state.global_step < WARM_UP:
+                return {"loss": self.network(x).square().mean()}
             return {"loss": coupled_loss(self.network, x)}
 
     class Disturber(transformers.TrainerCallback):
@@ -153,7 +156,7 @@ def with_hugging_face(case, folder):
 
 for case in sys.argv[1:]:
     torch.manual_seed(0)
-    train = (with_hugging_face if case in ("coupled", "stateful")
+    train = (with_hugging_face if case in ("coupled", "stateful", "late")
              else with_lightning)
     found = train(case, FOLDER / case)
     if IS_ALONE:

@@ -103,6 +103,7 @@ class Group:
         self._on_taking_lead: list[Callable[[], None]] = []
         self._on_bad_share: Callable[[], None] = lambda: None
         self._may_go_back: Callable[[], bool] = bool
+        self._has_journal = True
         self._on_splitting: Callable[[], None] = lambda: None
         self._on_abandoning: Callable[[int, bool], None] = lambda *_: None
         self._has_pushed = False  # in the last call
@@ -167,9 +168,11 @@ class Group:
     def call_on_taking_lead(self, callback: Callable[[], None]) -> None:
         self._on_taking_lead.append(callback)
 
-    def allow_going_back(self, is_allowed: Callable[[], bool]) -> None:
-        """See `avoid`."""
-        self._may_go_back = is_allowed
+    def allow_going_back(self, is_allowed: Callable[[], bool],
+                         has_journal: bool = True) -> None:
+        """See `avoid`. Split calls would replay the steps of a checkpoint. So
+        without a journal the run goes on from there without cuts instead."""
+        self._may_go_back, self._has_journal = is_allowed, has_journal
 
     def call_on_splitting(self, callback: Callable[[], None]) -> None:
         """This process is about to end; see start_splitting."""
@@ -323,7 +326,7 @@ class Group:
         has_led, lead, result = self.leads, self.lead, self._read_result()
         if (result.flags & _abi.RESULT_SPLITS and self.is_member
                 and not _process.has_chosen_way()):
-            self.start_splitting()
+            self._leave_way()
         if self.leads and not has_led:
             self.has_lost_lead = lead not in self._ranks
             for callback in self._on_taking_lead:
@@ -489,24 +492,33 @@ class Group:
         """Shared steps may be wrong, and would be right with split calls. This
         returns only if the run cannot go back. See `take_steps_back`."""
         if self._may_go_back():
-            self.take_steps_back(cause, is_new)
-            self.start_splitting()
+            self.take_steps_back(
+                cause, is_new, self.has_checkpoint and not self._has_journal)
+            self._leave_way()
 
-    def take_steps_back(self, cause: str, is_new: bool = False) -> None:
-        """Has the members start again with split calls. A cause `is_new` if it
-        cannot have been at work before the last checkpoint."""
+    def take_steps_back(self, cause: str, is_new: bool = False,
+                        stops_cutting: bool = False) -> None:
+        """Has the members start again, as a rule with split calls. A cause
+        `is_new` if it cannot have been at work before the last checkpoint."""
         if self.has_checkpoint and not is_new:
             self.judge(_abi.REPORT_UNCHECKED, "the run could go back only to "
                        "a checkpoint that may have wrong steps",
                        can_check=False)
-        self.client.report(_abi.REPORT_SPLITS, cause)
+        if stops_cutting:
+            self.warn_of_obstacle(
+                f"one worker computes each mini-batch, because {cause}: "
+                "start anew with --mini-batches split")
+        self.client.report(_abi.REPORT_SPLITS, cause,
+                           _abi.RESULT_NO_CUTS if stops_cutting else 0)
 
-    def start_splitting(self, cause: str = "") -> NoReturn:
-        """All workers start again, as under --mini-batches split. Only the
-        first of them needs a cause."""
-        self._on_splitting()
+    def start_splitting(self, cause: str) -> NoReturn:
+        """All workers start again, as under --mini-batches split."""
         self.client.report(_abi.REPORT_SPLITS, cause)
-        self.start_again("the run chooses split calls for this script")
+        self._leave_way()
+
+    def _leave_way(self) -> NoReturn:
+        self._on_splitting()
+        self.start_again("the run divides this script's work in another way")
 
     def fail(self, text: str) -> NoReturn:
         """Raises an error that ends the run, because it would recur."""

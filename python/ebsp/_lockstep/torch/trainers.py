@@ -89,7 +89,9 @@ class Planner:
         self.plan = Plan(1)
         self.needs_cut = False
         self._largest = 0  # mini-batch of the present window, in samples
-        run.group.allow_going_back(self._may_go_back)
+        self._has_cut = self._has_lost_lead = False
+        run.group.call_on_taking_lead(self._take_over)
+        run.group.allow_going_back(self._may_go_back, has_journal=False)
 
     def iterate(self, size: int, end: int, skip: int = 0,
                 needs_cut: bool = False,
@@ -115,16 +117,21 @@ class Planner:
         return (self._run.group.count_steps() < _EARLY_STEPS
                 and self._can_split())
 
+    def _take_over(self) -> None:
+        """The run's first lead has entered before there was a planner."""
+        self._has_lost_lead = self._run.group.has_lost_lead
+
     def _may_go_back(self) -> bool:
-        """A trainer's checkpoint has no journal, which a replay would need.
-        What a lost lead has taken with it says nothing against the cut."""
-        group = self._run.group
-        return self._can_split() and not (group.has_checkpoint
-                                          or group.has_lost_lead)
+        """From a checkpoint the run goes on without cuts, which helps only if
+        it had any. What a lost lead has taken with it says nothing against the
+        cut."""
+        return (self._can_split() and not self._has_lost_lead
+                and (self._has_cut or not self._run.group.has_checkpoint))
 
     def begin_pass(self, window: Window, task: Task) -> Any:
         """Comes before each pass, and returns its rows."""
         self._largest = window.largest
+        self._has_cut = self._has_cut or self._run.is_divided()
         for listener in self._run.listeners:
             listener.on_trainer_pass(self, window, task)
         return task.batch

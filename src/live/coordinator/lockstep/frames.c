@@ -132,18 +132,23 @@ fails_alone(const struct worker_slot *w)
 
 /* The members hear of it in their next result. */
 static void
-choose_split(struct coordinator *co, const struct msg_report *m)
+choose_other_way(struct coordinator *co, const struct msg_report *m)
 {
     struct err err = ERR_INIT;
     char cause[sizeof m->text];
 
     if (co->c.job->program.mini_batches != PROGRAM_AUTO)
         return;
+    co->lockstep->starts_again = true;
+    if (m->samples & EBSP_RESULT_NO_CUTS) {
+        co->lockstep->avoided |= EBSP_RESULT_NO_CUTS;
+        co->lockstep->undoes_cuts = true;
+        return;
+    }
     if (program_set_split(co->c.job, &err) != 0) {
         coordinator_fail(co, &err);
         return;
     }
-    co->lockstep->starts_again = true;
     str_escape(cause, sizeof cause, m->text, strlen(m->text));
     log_line(co->c.log, LOG_NOTE, "run",
              "the workers start again and split calls, because %s; "
@@ -168,7 +173,7 @@ take_report(struct worker_slot *w, const struct msg_report *m)
             (EBSP_RESULT_NO_SINGLES | EBSP_RESULT_NO_SLICES |
              EBSP_RESULT_NO_CUTS);
     if (m->kind == EBSP_REPORT_SPLITS)
-        choose_split(w->coordinator, m);
+        choose_other_way(w->coordinator, m);
     if (m->kind == MSG_REPORT_SIGNAL)
         lockstep_note_signal(w, m->samples);
     lockstep_judge_report(w->coordinator, m);

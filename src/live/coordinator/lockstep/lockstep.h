@@ -168,6 +168,7 @@ struct run_lockstep {
     } gain;
     uint32_t avoided;       /* EBSP_RESULT_NO_* */
     bool starts_again;      /* the members do, to divide in another way */
+    bool undoes_cuts;       /* that way has no cuts, and splits no calls */
     bool has_lacked_memory; /* some program has */
 
     struct slot_lockstep slot[]; /* the workers' slots point here */

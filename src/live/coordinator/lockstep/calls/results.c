@@ -134,7 +134,8 @@ put_body(struct worker_slot *w, const struct result *r)
     struct msg_result m = {
         .flags =
             r->flags | co->lockstep->avoided |
-            (co->c.job->program.mini_batches == PROGRAM_SPLIT
+            (co->c.job->program.mini_batches == PROGRAM_SPLIT ||
+                     co->lockstep->undoes_cuts
                  ? EBSP_RESULT_SPLITS
                  : 0) |
             (has_checkpoint(co) ? EBSP_RESULT_SAVED : 0) |

@@ -197,8 +197,9 @@ go_back_to_checkpoint(struct coordinator *co, const char *path,
 
     if (co->lockstep->starts_again) {
         str_printf(cause, sizeof cause, "%s, so all start again",
-                   co->lockstep->avoided ? "a worker has failed on its share"
-                                         : "the workers will split calls");
+                   co->lockstep->undoes_cuts ? "the workers stop cutting"
+                   : co->lockstep->avoided ? "a worker has failed on its share"
+                                           : "the workers will split calls");
         start = "its start";
     } else if (has_resting_worker(co)) {
         str_printf(
@@ -207,7 +208,7 @@ go_back_to_checkpoint(struct coordinator *co, const char *path,
             "it %s of training",
             str_duration(time, trained_model_get_unsaved_seconds(co->model)));
     }
-    co->lockstep->starts_again = false;
+    co->lockstep->starts_again = co->lockstep->undoes_cuts = false;
     trained_model_note_rollback(co->model);
     if (lost > 0)
         log_warn(co->c.log, "run",
