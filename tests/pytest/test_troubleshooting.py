@@ -25,7 +25,7 @@ LEAST_WORDS = 4  # of an item, so that it cannot fit a message by chance
 
 # The functions that take a message, and its place among their arguments.
 SPEAKERS = {"warn": 0, "_warn": 0, "differ": 0, "doubt": 0, "give_up": 0,
-            "warn_of_obstacle": 0, "count_affected": 0, "judge": 1}
+            "warn_of_obstacle": 0, "count_affected": 0, "judge": 1, "avoid": 0}
 
 # What the functions that warn make of their first arguments.
 FORMS = {"warn": "{}", "_warn": "{}", "warn_of_obstacle": "{}",
@@ -51,7 +51,9 @@ def find(tree, *kinds):
 
 
 def get_callee(call):
-    return getattr(call.func, "attr", None) or getattr(call.func, "id", None)
+    """With an advice, `avoid` says what `doubt` says."""
+    name = getattr(call.func, "attr", None) or getattr(call.func, "id", None)
+    return "doubt" if name == "avoid" and call.args[1:] else name
 
 
 class Package:
@@ -74,7 +76,7 @@ class Package:
     def list_warnings(self):
         """Yields each warning together with its advice. Those with a Cause are
         left out, because only the table REMEDIES pairs it with its advice."""
-        for module in self._parse("|".join(FORMS)).values():
+        for module in self._parse("|".join(SPEAKERS)).values():
             for call, first in self._list_calls(module):
                 form = FORMS.get(get_callee(call))
                 if form and ast.unparse(first) != "cause.value":

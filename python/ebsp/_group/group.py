@@ -425,8 +425,7 @@ class Group:
         """The run does not train what the script trains alone. It warns now,
         and its summary names the cause. `cause` is a short clause that can
         follow "because", and `advice` a line or an option that helps."""
-        self.avoid(cause)
-        self.judge(_abi.REPORT_DIFFERENT, cause)
+        self.avoid(cause, kind=_abi.REPORT_DIFFERENT)
         model = "torchrun's model" if self._is_ddp else "the script alone"
         self.warn(f"the result differs from {model}, because "
                   f"{cause}{': ' if advice else ''}{advice}")
@@ -488,13 +487,19 @@ class Group:
         self.client.report(_abi.REPORT_TOO_FAR)
         exit_now(1, f"ebsp: {why}, so that is started again")
 
-    def avoid(self, cause: str, is_new: bool = False) -> None:
+    def avoid(self, cause: str, advice: str = "", *, is_new: bool = False,
+              kind: int = _abi.REPORT_UNCHECKED,
+              can_check: bool = True) -> None:
         """Shared steps may be wrong, and would be right with split calls. This
-        returns only if the run cannot go back. See `take_steps_back`."""
+        returns only if the run cannot go back; see `take_steps_back`. Then the
+        verdict names the cause, and so does a warning if there is advice."""
         if self._may_go_back():
             self.take_steps_back(
                 cause, is_new, self.has_checkpoint and not self._has_journal)
             self._leave_way()
+        self.judge(kind, cause, can_check)
+        if advice:
+            self.warn(f"{cause}: {advice}")
 
     def take_steps_back(self, cause: str, is_new: bool = False,
                         stops_cutting: bool = False) -> None:

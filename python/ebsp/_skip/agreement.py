@@ -148,9 +148,8 @@ class Agreement:
 
     def leave(self, cause: str, advice: str) -> NoReturn:
         if self._is_shared:
-            reason = "a worker has taken other steps than the lead worker"
-            self._group.avoid(reason)
-            self._group.judge(_abi.REPORT_DIFFERENT, reason)
+            self._group.avoid("a worker has taken other steps than the lead "
+                              "worker", kind=_abi.REPORT_DIFFERENT)
         self._group.warn(f"it cannot share the work, because {cause}: "
                          f"{advice}")
         self._group.withdraw(cause, _abi.CHOICE_FORCED)
@@ -163,9 +162,8 @@ class Agreement:
             return
         self.has_failed = True
         if self._is_shared and cause == _STALE:  # which may not be the cause
-            reason = "a worker that has caught up had other losses"
-            self._group.avoid(reason)
-            self._group.judge(_abi.REPORT_UNCHECKED, reason, can_check=False)
+            self._group.avoid("a worker that has caught up had other losses",
+                              can_check=False)
         elif self._is_shared and self._group.leads:
             self._group.differ("skipped passes have misled the script",
                                f"{cause}; the run goes on with split calls; "

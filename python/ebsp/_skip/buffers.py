@@ -84,12 +84,11 @@ class Buffers:
         """The window `is_shared` if not only the lead has computed in it."""
         self._heard.update(*(x.get("buffers", ()) for x in told.values()))
         if self._heard and is_shared:
-            reason = (f'the buffer "{min(self._heard)}" has begun to change '
-                      "in a step with skipped passes")
-            self._group.avoid(reason, is_new=True)
-            self._group.doubt(reason, "the run goes on with split calls; "
-                              "start anew with --mini-batches split",
-                              can_check=False)
+            self._group.avoid(
+                f'the buffer "{min(self._heard)}" has begun to change in a '
+                "step with skipped passes", "the run goes on with split "
+                "calls; start anew with --mini-batches split", is_new=True,
+                can_check=False)
 
     def end_window(self) -> bool:
         """Returns whether training changes a buffer. All members then have the

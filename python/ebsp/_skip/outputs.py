@@ -164,12 +164,11 @@ class Outputs:
         """The script might act on such a value, so it must not go on."""
         if (self._uses.has_misled and self._group.is_active
                 and readings.is_of_loop()):
-            reason = "the script has used a cached value of a skipped pass"
-            self._group.avoid(reason, is_new=True)
-            self._group.doubt(
-                reason, "it did not do so in its first passes, and gets true "
-                "values from now on; if that number matters, start anew with "
-                "--mini-batches split", can_check=False)
+            self._group.avoid(
+                "the script has used a cached value of a skipped pass",
+                "it did not do so in its first passes, and gets true values "
+                "from now on; if that number matters, start anew with "
+                "--mini-batches split", is_new=True, can_check=False)
 
     # ---- the all-reduce ----
 

@@ -273,7 +273,5 @@ class CutTests(Listener):
             self._group.count_watched()
 
     def _doubt_earlier_steps(self) -> None:
-        reason = ("the first mini-batches were cut before a test has shown "
-                  "that this changes the gradient")
-        self._group.avoid(reason)
-        self._group.judge(_abi.REPORT_UNCHECKED, reason)
+        self._group.avoid("the first mini-batches were cut before a test has "
+                          "shown that this changes the gradient")

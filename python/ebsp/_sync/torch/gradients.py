@@ -401,10 +401,9 @@ class Gradients:
             advice = (_advice.SPLIT if _advice.is_unchanged_loop() else
                       "compute it from `ebsp.gather(x)`, or under Lightning "
                       "from `self.all_gather(x)`")
-            reason = (f'the buffer "{buffer.name}" depends on a worker\'s own '
-                      "samples")
-            self._group.avoid(reason)
-            self._group.doubt(reason, "all take its mean; unless it is a "
+            self._group.avoid(f'the buffer "{buffer.name}" depends on a '
+                              "worker's own samples",
+                              "all take its mean; unless it is a "
                               f"running average, {advice}")
 
     def _judge_repeated(self, buffer: Buffer) -> None:

@@ -44,7 +44,9 @@ get_patience(const struct worker_slot *w)
 }
 
 /* The members stand still from its admission to its first all-reduce, apart
- * from the time of a usual step. */
+ * from the time of a usual step.  A newcomer that enters after a long replay
+ * has given up catching up, so they also wait while it replays the steps that
+ * they have made meanwhile. */
 static void
 time_absence(struct worker_slot *w)
 {
@@ -54,27 +56,17 @@ time_absence(struct worker_slot *w)
     if (l->missed_ns > 0)
         l->late_s = clock_seconds(s->called_ns - l->missed_ns);
     l->missed_ns = 0;
-    if (s->call.kind == EBSP_COLLECT_ENTER)
+    if (s->call.kind == EBSP_COLLECT_ENTER) {
+        l->replay_s =
+            l->entered_ns < 0 ? clock_seconds(s->called_ns - s->ended_ns) : 0;
         l->entered_ns = -1;
-    else if (l->entered_ns < 0)
+    } else if (l->entered_ns < 0) {
         l->entered_ns = s->ended_ns;
+    }
     if (s->call.kind == EBSP_COLLECT_STEP && l->entered_ns > 0 &&
         l->n_steps == 0 && l->late_s > 0)
         l->return_s = clock_seconds(s->called_ns - l->entered_ns) -
                       admission_time_step(w->coordinator);
-}
-
-/* A newcomer that enters after a long replay has given up catching up.  The
- * members wait while it replays the steps that they have made meanwhile. */
-static void
-time_replay(struct worker_slot *w)
-{
-    const struct slot_lockstep *s = w->lockstep;
-    struct slot_lateness *l = &w->lockstep->lateness;
-
-    if (s->call.kind == EBSP_COLLECT_ENTER)
-        l->replay_s =
-            l->entered_ns < 0 ? clock_seconds(s->called_ns - s->ended_ns) : 0;
 }
 
 void
@@ -83,7 +75,6 @@ lateness_note_call(struct worker_slot *w)
     struct slot_lateness *l = &w->lockstep->lateness;
     const struct msg_collect *m = &w->lockstep->call;
 
-    time_replay(w);
     time_absence(w);
     if (m->flags & EBSP_COLLECT_BEGINS)
         l->has_begun = true;
