@@ -122,7 +122,7 @@ UNIT_TESTS += tests/unit/test_stages
 BATS_TESTS += tests/bats/swarm.bats
 
 # policies without a server
-UNIT_TESTS += tests/unit/test_gain
+UNIT_TESTS += tests/unit/test_gain tests/unit/test_benefit
 UNIT_TESTS += tests/unit/test_topology tests/unit/test_exchange
 UNIT_TESTS += tests/unit/test_gossip tests/unit/test_consensus
 BATS_TESTS += tests/bats/gossip.bats tests/bats/papers.bats

@@ -12,6 +12,7 @@
 #define LITTLE 0.1
 /* A worker that has missed most steps may have had a few very long ones. */
 #define LATE    0.9
+#define FEW     8   /* steps, which may only show how long it warms up */
 #define SHORT_S 0.1 /* of a step, whose sharing may cost more than it saves */
 
 static const json_t *
@@ -136,18 +137,20 @@ print_measured_cause(FILE *to, const struct benefit *b, const json_t *w)
     double present_s = json_get_number(w, "present_seconds");
     double slowness = get_computing(w) / get_samples(w) /
                       (get_computing(b->busiest) / get_samples(b->busiest));
+    bool is_slow = isfinite(slowness) && slowness > 1 / LITTLE / 2 &&
+                   !*json_get_text(b->summary, "obstacle");
     char part[32], all[32];
 
     if (present_s == 0)
         fprintf(to,
                 ", because the training was over before it could take part: %s",
                 too_short);
-    else if (has_missed_most(b, w) && present_s < LATE * b->longest_s)
+    else if (has_missed_most(b, w) && present_s < LATE * b->longest_s &&
+             !(is_slow && json_get_number(w, "iterations") > FEW))
         fprintf(to, ", because it has taken part for only %s of %s: %s",
                 str_duration(part, present_s), str_duration(all, b->longest_s),
                 too_short);
-    else if (isfinite(slowness) && slowness > 1 / LITTLE / 2 &&
-             !*json_get_text(b->summary, "obstacle"))
+    else if (is_slow)
         fprintf(to,
                 ", because a sample has taken it %.0f times as long as worker "
                 "%.0f: give it a faster device, or run without it",
