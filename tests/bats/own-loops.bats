@@ -16,8 +16,7 @@ verdict="no difference found"
         no_loader clipped_early two_optimizers scaled counted \
         two_phases autocast inferred late normalized lengths
     [[ $output != *"none were compared"* ]]
-    # It loads only what it computes, and the two last samples of each of three epochs.
-    awk '$1 == "accumulating" && $3 >= $5 && $3 <= $5 + 6' <<<"$output" | grep .
+    grep -E '^accumulating loaded (.*) computed \1$' <<<"$output"
 }
 
 # bats test_tags=extra
@@ -186,6 +185,9 @@ verdict="no difference found"
     stderr_has "split calls, because skipped passes have misled the script"
     equals_alone
     stdout_has "result: $verdict"
+    # Worker 1 has computed in the steps that were taken back.
+    jq_true -s '(map(.event) | index("recover")) as $i | .[$i].undone > 0 and
+        any(.[:$i][]; .event == "push" and .rank == 1 and .samples > 0)' run/events.jsonl
 }
 
 # bats test_tags=extra

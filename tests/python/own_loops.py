@@ -22,9 +22,9 @@ from torch.utils.data import DataLoader, Dataset, IterableDataset
 EPOCHS = int(os.getenv("EPOCHS", "3"))
 torch.manual_seed(0)
 X, Y = torch.randn(62, 4), torch.randint(3, (62,))
-# The samples that were loaded and computed. A count that ebsp can see would
-# keep it from splitting a call.
-counts = bytearray(16)
+# The samples that were loaded, computed, and computed in pairs. A count that
+# ebsp can see would keep it from splitting a call.
+counts = bytearray(24)
 n_samples = memoryview(counts).cast("q")
 
 
@@ -53,6 +53,7 @@ class Stream(IterableDataset):
 class Network(nn.Sequential):
     def forward(self, x):
         n_samples[1] += len(x) * torch.is_grad_enabled()
+        n_samples[2] += 2 * (len(x) == 2) * torch.is_grad_enabled()
         return super().forward(x)
 
 
@@ -88,7 +89,11 @@ def coupled_loss(scores, y):
 # ---- loops that accumulate ----
 
 def accumulating():
-    return train(load(4), loss=coupled_loss, norm=nn.BatchNorm1d)
+    """A worker loads the pair that ends an epoch even if it skips that pass.
+    These loads are taken off the count."""
+    parameters = train(load(4), loss=coupled_loss, norm=nn.BatchNorm1d)
+    n_samples[0] -= 2 * EPOCHS - n_samples[2]
+    return parameters
 
 
 def normalized():
@@ -206,7 +211,7 @@ def two_phases():
 
     model, opt = make()
     fit()
-    counts[:] = bytes(16)
+    counts[:] = bytes(len(counts))
     fit()
     return model.parameters()
 
@@ -531,7 +536,7 @@ def save(name, tensors):
 def run(cases):
     for case in sys.argv[2:]:
         torch.manual_seed(1)
-        counts[:] = bytes(16)
+        counts[:] = bytes(len(counts))
         save(case, cases[case]())
         print(case, "loaded", n_samples[0], "computed", n_samples[1])
 
