@@ -47,6 +47,21 @@ def test_other_shapes_are_not_foreseen_wrongly(name):
                    for seed in range(20))
 
 
+def test_a_shape_without_a_rule_is_computed_only_once():
+    sizes = Sizes()
+    calls = {((2, t),): IRREGULAR["selected"](2, t) for t in range(10, 300)}
+    for call in calls.items():
+        sizes.add(*call)
+    assert {x: sizes.foresee(x) for x in calls} == calls
+
+
+def test_nothing_is_foreseen_if_the_values_decide_about_the_shapes():
+    sizes = Sizes()
+    for n in 3, 4:
+        sizes.add(((2, 10),), ((n,),))
+    assert sizes.foresee(((2, 10),)) is None
+
+
 @pytest.mark.parametrize("waits, batch_seconds, is_free", [
     ([0.0005] * 40, 0.001, True), ([0.005] * 40, 1, True),
     ([0.005] * 40, 0.05, False),

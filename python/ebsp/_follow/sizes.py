@@ -3,7 +3,8 @@
 
 For each size of an output it keeps all simple rules that earlier calls fit. It
 answers only if these agree, and only between the sizes that it has seen: a
-model may pad short inputs, or truncate long ones.
+model may pad short inputs, or truncate long ones. Inputs of an earlier shape
+need no rule, so a worker computes each shape only once.
 """
 from __future__ import annotations
 
@@ -13,7 +14,7 @@ from typing import Iterator, NamedTuple, Sequence, Tuple
 
 Shapes = Tuple[Tuple[int, ...], ...]
 
-_LEAST_CALLS, _MOST_CALLS = 4, 32  # with other shapes
+_LEAST_CALLS, _MOST_CALLS = 4, 4096  # with other shapes
 _MOST_SIZES = 64  # of a call's inputs
 _FACTORS = 1, 2, 3, 4, 8
 _DIVISORS = 2, 3, 4, 5, 6, 8, 16, 32, 64, 128, 160, 256, 320, 512
@@ -74,7 +75,8 @@ class Sizes:
         first_inputs, first = next(iter(self._calls.items()),
                                    (inputs, outputs))
         self._is_irregular |= len(sizes) > _MOST_SIZES or (
-            [*map(len, outputs)] != [*map(len, first)])
+            [*map(len, outputs)] != [*map(len, first)]
+            or outputs != self._calls.get(inputs, outputs))
         if self._is_irregular:
             return
         self._ranges = [range(min(x, old.start), max(x + 1, old.stop))
@@ -94,18 +96,21 @@ class Sizes:
     def _narrow(self, i: int, sizes: Sequence[int], result: int) -> None:
         narrowed = (rule.narrow(sizes, result) for rule in self._rules[i])
         self._rules[i] = [x for x in narrowed if x.low <= x.high]
-        self._is_irregular |= not self._rules[i]
 
     def foresee(self, inputs: Shapes) -> Shapes | None:
         sizes = _flatten(inputs)
-        if self._is_irregular or len(self._calls) < _LEAST_CALLS or not all(
+        if self._is_irregular:
+            return None
+        if inputs in self._calls:
+            return self._calls[inputs]
+        if len(self._calls) < _LEAST_CALLS or not all(
                 x in seen for x, seen in zip(sizes, self._ranges)):
             return None
         first = next(iter(self._calls.values()))
         results = _flatten(first)
         for i, rules in self._rules.items():
             found = {x for rule in rules for x in rule.apply(sizes)}
-            if len(found) > 1:
+            if len(found) != 1:
                 return None
             results[i] = found.pop()
         rest = iter(results)
