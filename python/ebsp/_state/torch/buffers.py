@@ -3,12 +3,12 @@
 which are all but the running statistics."""
 from __future__ import annotations
 
-from collections import deque
 from typing import Any, Iterator
 
 from torch import Tensor
 from torch.nn import Module
 
+from ..._objects import mark
 from ..._patch import pytorch
 from .anatomy import is_dense
 from .table import fingerprint, fingerprint_all
@@ -43,9 +43,7 @@ def _describe_attribute(x: Any) -> Any:
     """A tensor with a graph serves only the pass that has made it."""
     if isinstance(x, Tensor):
         return x.requires_grad or (x.shape, is_dense(x) and fingerprint(x))
-    if type(x) in (list, dict, deque):
-        return len(x)
-    return repr(x) if type(x) in (int, float) else None
+    return mark(x)
 
 
 def describe_attributes(model: Module) -> dict[str, Any]:
