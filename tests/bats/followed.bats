@@ -103,15 +103,27 @@ stops() {
     equals_alone
 }
 
-# goes_back CASE: its cut becomes wrong in step 11, after the run's checkpoint.
+n_requests() { grep -c 'control.*checkpoint' run/log; }
+has_more_requests() { (($(n_requests) > $1)); }
+
+# saves STEP: asks the held run for a checkpoint, and lets it go on to that step.
+saves() {
+    local before
+    within 200 is_held 0
+    before=$(n_requests) || true
+    bg "saving-$1" ebsp ctl run checkpoint
+    while_running has_more_requests "$before"
+    hold "$1"
+}
+
+# goes_back CASE: its cut becomes wrong in step 11, between two requests for a checkpoint.
 goes_back() {
     alone "$1"
     hold 9
     bg log ebsp run -r run -n 2 "${command[@]}"
-    within 200 is_held 0
-    bg saving ebsp ctl run checkpoint
-    while_running grep -q checkpoint run/log
-    release
+    saves 12
+    while_running grep -q '"event":"checkpoint"' run/events.jsonl
+    saves 99
     finish "${pids[0]}"
     cat log
     [ "$status" -eq 0 ]

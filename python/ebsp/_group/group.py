@@ -104,6 +104,7 @@ class Group:
         self._on_bad_share: Callable[[], None] = lambda: None
         self._may_go_back: Callable[[], bool] = bool
         self._has_journal = True
+        self.may_save: Callable[[], bool] = lambda: True
         self._on_splitting: Callable[[], None] = lambda: None
         self._on_abandoning: Callable[[int, bool], None] = lambda *_: None
         self._has_pushed = False  # in the last call
@@ -173,6 +174,11 @@ class Group:
         """See `avoid`. Split calls would replay the steps of a checkpoint. So
         without a journal the run goes on from there without cuts instead."""
         self._may_go_back, self._has_journal = is_allowed, has_journal
+
+    def put_off_checkpoints(self, may_save: Callable[[], bool]) -> None:
+        """A checkpoint that the run wants waits for a later step if `may_save`
+        says no, which it must do in all members or in none."""
+        self.may_save = may_save
 
     def call_on_splitting(self, callback: Callable[[], None]) -> None:
         """This process is about to end; see start_splitting."""

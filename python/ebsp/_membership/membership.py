@@ -366,7 +366,7 @@ class Membership:
                              and group.wants_state_later):
             self._drift.check_soon()  # compares the newcomer
             self._give_state()
-        elif self.is_live and group.wants_checkpoint:
+        elif self.is_live and group.wants_checkpoint and group.may_save():
             self.give_checkpoint()
 
     def give_checkpoint(self,

@@ -55,6 +55,9 @@ class CutTests(Listener):
         self._last_late: Counter[tuple[int, bool]] = Counter()  # a turn
         self._is_late = False
         self._n_made = 0
+        self._untested: tuple[int, int] | None = None  # see _may_save
+        self._is_awaited = False  # the next test, by a checkpoint
+        run.group.put_off_checkpoints(self._may_save)
         self._has_cut = False
         self._cause: Cause | None = None  # why a cut changes the gradient
         self._doubt: Cause | None = None  # about the pass under way
@@ -75,8 +78,11 @@ class CutTests(Listener):
         may_stop = planner.plan.may_stop_cutting and window.may_become_whole()
         may_start_again = (planner.plan.may_stop_cutting
                            and planner.can_start_again())
-        if not cutter.has_stopped_cutting and self._take_turn(
-                window, task, may_stop):
+        is_turn = not cutter.has_stopped_cutting and self._take_turn(
+            window, task, may_stop)
+        if may_stop and not is_turn and self._run.is_divided():
+            self._untested = self._group.n_changes, self._group.count_steps()
+        if is_turn:
             cause = self._find_cause(window, task, may_start_again)
             if may_stop:
                 self._agree(cause)
@@ -89,6 +95,16 @@ class CutTests(Listener):
             return
         self._note_pass()
         task.batch = self._choose_rows(window, task)
+
+    def _may_save(self) -> bool:
+        """The run goes back to its last checkpoint if a test fails. So that
+        follows a tested step, which shows any term that has begun and stayed.
+        A newcomer does not know of the last step, so it ends the wait."""
+        group = self._group
+        self._is_awaited = (
+            self._untested == (group.n_changes, group.count_steps() - 1)
+            and may_split() and not self._run.stepping.are_local)
+        return not self._is_awaited
 
     def _agree(self, own: Cause | None) -> None:
         """The members hear whether any comparison has failed."""
@@ -122,6 +138,8 @@ class CutTests(Listener):
                          >= max(_FIRST_LATE, growth * self._last_late[key]))
         if self._is_late:
             self._last_late[key] = turn
+        if is_common and self._is_awaited:
+            self._is_late, self._is_awaited = True, False
         return self._is_late or turn <= _FIRST_TESTS
 
     def _find_cause(self, window: Window, own: Task,
