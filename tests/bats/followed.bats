@@ -147,6 +147,15 @@ goes_back() {
 }
 
 # bats test_tags=extra
+@test "a second training cannot go back, so no cut counts there whose first test is unclear" {
+    alone plain slight
+    script_shares 1:1
+    expect 0 run -r run -n 2 "${command[@]}"
+    stderr_has "one worker computes each mini-batch, because cutting changes the gradient by little"
+    equals_alone
+}
+
+# bats test_tags=extra
 @test "a trainer shares the rows of a single sample" {
     alone series
     expect 0 run -r run -n 2 "${command[@]}"

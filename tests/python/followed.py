@@ -35,9 +35,9 @@ def make_network():
     return nn.Sequential(nn.Linear(4, 16), nn.Tanh(), nn.Linear(16, 1))
 
 
-def coupled_loss(network, x):
+def coupled_loss(network, x, strength=0.5):
     y = network(x)
-    return (y - y.mean() / 2 - x[:, :1] ** 2).square().mean()
+    return (y - strength * y.mean() - x[:, :1] ** 2).square().mean()
 
 
 class Stream(IterableDataset):
@@ -68,10 +68,11 @@ def with_lightning(case, folder):
             x = x.flatten(0, -2)  # a series has many rows
             if case == "draws":
                 x = x[torch.randint(len(x), [BATCH])]
-            is_plain = case == "penalty" or (case == "warmed_up"
-                                             and self.global_step < WARM_UP)
+            is_plain = case in ("plain", "penalty") or (
+                case == "warmed_up" and self.global_step < WARM_UP)
+            strength = 1e-3 if case == "slight" else 0.5
             loss = (self.network(x).square().mean() if is_plain
-                    else coupled_loss(self.network, x))
+                    else coupled_loss(self.network, x, strength))
             if case == "penalty":
                 slope, = torch.autograd.grad(
                     self.network(x.requires_grad_()).square().sum(), x,

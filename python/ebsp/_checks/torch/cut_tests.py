@@ -152,7 +152,9 @@ class CutTests(Listener):
             cause = self._compare(window, own).cause
             if may_start_again and cause and cause is not Cause.MEMORY:
                 self._group.start_splitting(cause.value)
-            if cause in _STOPPING or cause in _UNTESTABLE and may_split():
+            is_untested = cause in _UNTESTABLE or (cause is Cause.SLIGHT
+                                                   and not self._has_cut)
+            if cause in _STOPPING or is_untested and may_split():
                 self._cause = cause
             else:
                 self._doubt = cause
