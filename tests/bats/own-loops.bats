@@ -186,6 +186,7 @@ verdict="no difference found"
     equals_alone
     stdout_has "result: $verdict"
     # Worker 1 has computed in the steps that were taken back.
+    # shellcheck disable=SC2016 # a variable of jq
     jq_true -s '(map(.event) | index("recover")) as $i | .[$i].undone > 0 and
         any(.[:$i][]; .event == "push" and .rank == 1 and .samples > 0)' run/events.jsonl
 }
