@@ -8,6 +8,7 @@
 #include "base/str.h"
 #include "cmd/session_advice.h"
 #include "cmd/session_benefit.h"
+#include "core/checkpoint/trainings.h"
 #include "core/job/evaluate.h"
 #include "core/job/outcome/baseline.h"
 #include "core/rundir/rundir.h"
@@ -298,7 +299,7 @@ print(const struct train *t, const char *run, const struct json_doc *doc,
     if (fs_has(run, "events.pack"))
         printf("its events.jsonl has only the latest events; `ebsp trace "
                "--events` prints all\n");
-    if (json_get_number(summary, "trainings") > 1) /* it cannot be resumed */
+    if (!checkpoint_trainings_are_kept(run))
         return;
     train_add_command(t, run, summary, &command);
     if (!command.bad && (t->data || *why)) /* a program has its own epochs */

@@ -25,15 +25,87 @@ equals_alone() {
     json_true run/summary.json ".verdict | ${verdict:-.result == \"same\"}"
 }
 
+restless=$EBSP_BUILDDIR/tests/tools/restless.so
+
+# transfers WORKERS HABIT...: makes the reference, and prepares the command.
+transfers() {
+    need_newest_python
+    unset EBSP_LIBRARY PYTHONPATH
+    "$python" "$programs/transfer.py" alone "${@:2}" >printed
+    first=(-r run -n "$1" -p "$restless" -- "$python" "$programs/transfer.py" out "${@:2}")
+}
+
+# comes_to GATE OPTION...
+comes_to() {
+    touch "gate-$1"
+    bg log env --default-signal=INT "$EBSP" run "${@:2}"
+    while_running grep -q "waits at gate-$1" log
+}
+
+# interrupt_at GATE OPTION...
+interrupt_at() {
+    comes_to "$@"
+    kill -INT "${pids[-1]}"
+    while_running grep -q "saving a checkpoint" log
+    rm "gate-$1"
+    finish "${pids[-1]}"
+    grep "to go on: .* --resume run" log
+}
+
+resumes_as_alone() {
+    expect 0 run --resume run
+    diff printed <(grep -o 'script: .*' <<<"$output")
+    diff -r alone out
+    stdout_has "result: no difference found"
+    [[ $stderr != *removed* ]]
+}
+
+has_kept() { [ "$(find run -name ended | wc -l)" -eq "$1" ]; }
+
+@test "a loop that is interrupted in its second and third training resumes as it runs alone" {
+    transfers 2
+    interrupt_at second-1-2 "${first[@]}"
+    interrupt_at third-3-1 --resume run
+    resumes_as_alone
+    quick_jq -es '.[(map(.event) | rindex("run")):] |
+        any(.event == "push" and .rank == 1 and .samples > 0)' run/events.jsonl
+    expect 0 replay run --policy "$restless"
+    expect 0 chaos --check run
+}
+
 # bats test_tags=extra
-@test "each training has its own tensors, and such a run says why it cannot be resumed" {
+@test "a run that is killed before its second training has a checkpoint resumes as it runs alone" {
+    transfers 2 accumulating
+    comes_to second-0-3 "${first[@]}"
+    while_running has_kept 1
+    kill -KILL "${pids[-1]}"
+    finish "${pids[-1]}"
+    rm gate-*
+    within 60 no_leftovers
+    resumes_as_alone
+}
+
+# bats test_tags=extra
+@test "a resumed script that trains on in an earlier training is refused, and spoils nothing" {
+    transfers 1
+    interrupt_at second-1-2 "${first[@]}"
+    PATIENCE=3 run "$EBSP" run --resume run
+    [ "$status" -ne 0 ]
+    [[ $output == *"trains on in a training that it had ended"* ]]
+    resumes_as_alone
+}
+
+# bats test_tags=extra
+@test "each training has its own tensors, and a resume needs the last checkpoint of each" {
     arrays ""
     have_passed 2
     json_true run/summary.json '.trainings == 3 and .samples == 480 and .setback == null'
     expect 0 replay run
     expect 0 chaos --check run
+    has_kept 2
+    rm -r "$(dirname "$(find run -name ended | head -n 1)")"
     expect 3 run --resume run
-    stderr_has "the script had gone on to another training"
+    stderr_has "lacks the last checkpoint of an earlier training"
 }
 
 @test "a run with parameter servers goes on without them" {
@@ -69,7 +141,7 @@ equals_alone() {
     have_passed 2
 }
 
-@test "a stop ends the script before its next training" {
+@test "a stop ends the script before its next training, and a resume goes on there" {
     hold 15
     bg log ebsp run -r run -n 2 -p balance -- "$python" "$programs/trainings_arrays.py" stops
     held 0 1
@@ -77,7 +149,14 @@ equals_alone() {
     finish "${pids[0]}"
     [ "$status" -eq 0 ]
     json_true run/summary.json '.trainings == 2 and .status == "stopped"'
-    run ! grep -e --resume log
+    grep "to go on: .* --resume run" log
+    release
+    expect 3 run --resume run -- "$python" "$programs/trainings_arrays.py" longer
+    stderr_has "trains on in a training that it had ended"
+    expect 0 run --resume run -- "$python" "$programs/trainings_arrays.py"
+    have_passed 2
+    json_true run/summary.json '.trainings == 3 and .samples == 480'
+    stdout_has "because the script has gone on from the checkpoint of a finished training"
 }
 
 # bats test_tags=extra

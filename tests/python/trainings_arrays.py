@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Three trainings of NumPy arrays, of which the last is the largest.
 
-    trainings_arrays.py [stops | DEED RANK TRAINING]
+    trainings_arrays.py [stops | longer | DEED RANK TRAINING]
 
 Before that training the worker of that rank "dies", or "differs" in its model.
 """
@@ -27,9 +27,11 @@ for training, size in enumerate([4000, 3, 9000], 1):
         os.kill(os.getpid(), signal.SIGKILL)
     batches = list(np.arange(80.0 * training).reshape(-1, 8))
     w, alone = np.zeros((2, size + (deed == "differs")))
-    for x in ebsp.join({"w": w}, batches):
-        step(w, x)
-        ebsp.step()
+    joined = ebsp.join({"w": w}, batches)
+    for _ in range(1 + ("longer" in sys.argv)):
+        for x in joined:
+            step(w, x)
+            ebsp.step()
     ebsp.tell(test_loss=10 * training)
     for x in batches:
         step(alone, x)

@@ -103,11 +103,13 @@ def _find_parts(losses: Any) -> tuple[list[Any], list[Any]]:
 def _share_passes(losses: Any) -> None:
     from .._lockstep.trainings import end_previous
     from .._skip import run
+    is_same = run.is_same_pass(losses)
     end_previous()
     models, optimizers = _find_parts(losses)
     with _thawed(_list_paused(models, optimizers)):
         run.start(models, optimizers,
-                  ends_loader=bool(loaders.prepared.list_trained()))
+                  ends_loader=bool(loaders.prepared.list_trained()),
+                  is_same=is_same)
 
 
 def _list_paused(models: list[Any], optimizers: list[Any]) -> list[Tensor]:

@@ -25,7 +25,8 @@ _TURNS = 1 << 40  # the numbers of pages that each training has
 # Large reads leave the last quarter of the journal to the small ones.
 _SMALL_BYTES, _LARGE_LIMIT = 256, _abi.JOURNAL_LIMIT * 3 // 4
 _ENTRY_BYTES = 20
-CALLS_AGAIN, GENERATORS, SAMPLES, SEEDS = range(4)  # keys besides the reads
+# The keys besides those of the reads.
+CALLS_AGAIN, GENERATORS, SAMPLES, SEEDS, NEXT_LOSSES = range(5)
 # These modules read for their caller, and hand the numbers on.
 _RELAYS = {"torch.optim.lr_scheduler", "torch.amp.grad_scaler",
            f"{PACKAGE}._patch.watched", f"{PACKAGE}._follow.flows"}

@@ -102,7 +102,7 @@ class Ending:
                         can_check=False)
         self._count_samples()
         if group.is_active:
-            membership.end({**entries,
+            membership.end({**entries, "goes on": True,
                             "last generators": self._last_generators},
                            _abi.COLLECT_AGAIN)
         self._check_goes_on()

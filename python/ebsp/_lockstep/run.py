@@ -139,7 +139,8 @@ class LockstepRun:
         """The script begins another one. Any but the first may stay empty, as
         when a loop joins a new loader after each epoch."""
         has_begun = (self.epochs.next or self.passes.n_begun
-                     or _process.has_left_training() or self.has_trainer)
+                     or _process.has_left_training() or self.has_trainer
+                     or self.membership.repeats_training)
         if not (has_begun or self.membership.state or self.group.is_over):
             self.group.fail("the script has joined already, and has not "
                             "trained since: to train several models together, "

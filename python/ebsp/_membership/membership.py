@@ -70,6 +70,8 @@ class Membership:
         self.is_founder = False  # it has been a member since the run began
         self._n_astray = 0
         self.is_resumed = False  # its last state came from a checkpoint
+        # The script had gone on to its next training before the resume.
+        self.repeats_training = False
         self._replays = self._is_in_replay = False
         self._save_rest: Callable[[], dict[str, Any]] = dict
         # Tells whether a replay has left the script with false variables.
@@ -192,8 +194,8 @@ class Membership:
             del state["replica"]  # others may still refer to the rest
         self._values = {}
         # A script that extends a run has drawn its data since the final state.
-        if state and not (state["final"] and (self._epochs.run.data_vary
-                                              or self._replays)):
+        if state and (self.repeats_training or not (state["final"] and (
+                self._epochs.run.data_vary or self._replays))):
             self.draws.take(state["generators"])
         else:
             self.draws.take()
@@ -315,6 +317,7 @@ class Membership:
             self._feed.load(state["feed"])
         self.draws.load(state.get("draws"))
         self.is_resumed = not has_members
+        self.repeats_training = "goes on" in state and not group.is_over
         for kind, reason in state.get("findings", ()):
             group.judge(kind, reason=reason, can_check=False)
         if state.get("refused"):

@@ -22,6 +22,7 @@ from .. import _abi, _progress, _tree
 from .._advice import ENDED_IN_REPLAY, OWN_RESUME
 from .._error import exit_now
 from .._follow.template import give_zeros
+from .._generators import States
 from .._lockstep.torch.run import TorchRun
 from .._membership.metadata import read_place
 from .._process import tells_workers_apart
@@ -48,6 +49,7 @@ class Replay:
         # The lead's generators before its loader drew the present order, under
         # the number of the mini-batch that came next.
         self.order: dict[int, Any] = {}
+        self._loop_end: States | None = None  # its generators there
         self.goal = 0  # a mini-batch that the run has come to
         self._heard_at: float | None = None  # of that goal
         self.on_goal: Callable[[], None] = lambda: None
@@ -68,7 +70,8 @@ class Replay:
             _tree.join(_tree.pack(self.order))).decode()]
 
     def save(self, batch: int) -> dict[str, Any]:
-        return {"batch": batch, "steps": self.steps, "order": self.order}
+        return {"batch": batch, "steps": self.steps, "order": self.order,
+                "loop end": self._loop_end}
 
     # ---- a worker that is not live ----
 
@@ -79,6 +82,7 @@ class Replay:
             state["generators"] = None
             state["replica"]["keep"] = []  # the replay rebuilds a trainer
         self._last_step = place.get("steps", sum(state["replica"]["steps"]))
+        self._loop_end = place.get("loop end")
         self.aim_at(0 if state["final"] else place.get("batch", 0),
                     place.get("order", {}))
 
@@ -111,6 +115,10 @@ class Replay:
         state = self._membership.state
         is_there = group.is_active and (not state or (
             batch >= self.goal and self.steps >= self._last_step))
+        if is_there and self._membership.repeats_training:
+            is_there = False  # it goes live where the next training begins
+            if self.steps > self._last_step:
+                self._refuse("it trains on in a training that it had ended")
         if is_there and state and self.steps > self._last_step:
             self._refuse_overshoot(batch)
         self._switch(not (is_there or self.is_stopped()))
@@ -168,22 +176,35 @@ class Replay:
         else:
             self._show = self.scope.enter_context(_progress.show(
                 self._group.client, "it replays the steps that are done"))
-        if self._group.leads and self._group.is_active:
+        if self._group.leads and self._group.is_active and (
+                is_on or not self._membership.repeats_training):
             print(_BEGINS if is_on else _ENDS, file=sys.stderr)
         self._membership.note_replay(is_on)
         for listener in self._run.listeners:
             listener.on_replay(is_on)
 
+    def is_past_steps(self) -> bool:
+        """Whether the script has made all steps of a finished training."""
+        state = self._membership.state
+        return bool(state and state["final"] and self.steps >= self._last_step)
+
     def end_loop(self) -> dict[str, Any] | None:
         """The last lines of a finished training may follow. Then this returns
-        its state."""
-        state = self._membership.state
-        if not (state and state["final"] and self.steps >= self._last_step):
+        its state. A training that is only repeated replays these lines, too,
+        because its state has the variables of a later place."""
+        membership, generators = self._membership, self._run.generators
+        if membership.is_live:
+            self._loop_end = generators.save()
+        if not (membership.state and self.is_past_steps()):
+            return None
+        if membership.repeats_training:
+            if self._loop_end:
+                generators.load(self._loop_end)
             return None
         self._switch(False)
         self._run.epochs.jump()
-        self._membership.restore()
-        return state
+        membership.restore()
+        return membership.state
 
     def check_end(self) -> None:
         """The script has come to its end."""

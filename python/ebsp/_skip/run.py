@@ -240,8 +240,14 @@ class SkippingRun(TorchRun):
         self.skipping.split.account.report(self.skipping.n_live)
 
     def end_training(self) -> None:
+        """The state of a repeated training was taken at this very place."""
         self.skipping.outputs.pause()
         self._close()
+        if self.membership.repeats_training and (
+                state := self.membership.state):
+            self.epochs.jump()
+            self.local.go_live()
+            self.values.load(state)
         super().end_training()
 
     def leave(self, error: BaseException | None) -> None:
@@ -284,7 +290,17 @@ class SkippingRun(TorchRun):
         return self.skipping.is_in_window
 
 
-def start(models: list[Any], optimizers: list[Any], ends_loader: bool) -> None:
+def is_same_pass(losses: Any) -> bool:
+    """Comes before a further training begins with these losses. False if a
+    repeated training has led to other ones than the first time."""
+    run = _process.current()
+    return not isinstance(run, SkippingRun) or run.values.is_same_pass(losses)
+
+
+def start(models: list[Any], optimizers: list[Any], ends_loader: bool,
+          is_same: bool) -> None:
+    """Only a training without a checkpoint needs a first pass that `is_same`.
+    """
     loops.check()
     loaders = [x.loader for x in readings.list_new()]
     with readings.unwatched():
@@ -295,5 +311,9 @@ def start(models: list[Any], optimizers: list[Any], ends_loader: bool) -> None:
             least=None if _process.get_batch_norm() == "local" else 1,
             can_catch_up=bool(optimizers))
     assert isinstance(run, SkippingRun)
+    if run.group.leads and run.membership.is_founder and not is_same:
+        run.group.judge(_abi.REPORT_UNCHECKED, "the resumed script has begun "
+                        "a training with another loss than before",
+                        can_check=False)
     with names.for_training():
         run.watch()

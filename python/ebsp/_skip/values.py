@@ -15,7 +15,7 @@ from .._follow import first_draws, readings
 from .._follow.leaves import list_tensors
 from .._generators import Generators
 from .._journal import steps
-from .._journal.journal import SAMPLES, SEEDS, Journal
+from .._journal.journal import NEXT_LOSSES, SAMPLES, SEEDS, Journal
 from .._journal.variables import Lack, Variables
 from .._lockstep.torch.run import TorchRun
 from .._patch import names
@@ -58,7 +58,8 @@ class Values:
     def watch(self) -> None:
         self._journal.watch(self)
         self._replay.on_goal = self._journal.refresh
-        self._loop.calls.repeats.is_due = self._journal.has_answers
+        self._loop.calls.repeats.is_due = lambda: (
+            self._journal.has_answers() and not self._replay.is_past_steps())
         group, replay = self._group, self._replay
         # The run tells a newcomer its place only with a step. So one that
         # comes while the lead replays learns the lead's goal here.
@@ -140,6 +141,11 @@ class Values:
                                          self._journal.recall(SAMPLES, own))
             self._has_other_samples |= self._has_other_seeds and not is_same
 
+    def is_same_pass(self, losses: Any) -> bool:
+        """Whether the first losses of the next training are as they were."""
+        own = sketch_inputs(list(filter(is_dense, list_tensors(losses))))
+        return are_close(own, self._journal.recall(NEXT_LOSSES, own))
+
     # ---- replays ----
 
     def note_replay(self, is_on: bool) -> None:
@@ -182,10 +188,12 @@ class Values:
         return {"variables": saved}
 
     def load(self, state: dict[str, Any]) -> None:
-        """A final state has what the last lines have left in the variables."""
+        """A final state has what the last lines have left in the variables.
+        Only a script that repeats its training has run these by now."""
         if "variables" in state:
-            self._lacks = self._variables.load(state["variables"],
-                                               only_models=state["final"])
+            self._lacks = self._variables.load(
+                state["variables"], only_models=state["final"]
+                and not self._run.membership.repeats_training)
         else:
             averages.load(state.get("averages", {}), self._run.tensors)
             self._lacks = [Lack("", False)]

@@ -12,6 +12,7 @@
 #include "core/checkpoint/checkpoint_impl.h"
 #include "core/checkpoint/manifest.h"
 #include "core/checkpoint/program_state.h"
+#include "core/checkpoint/trainings.h"
 #include "core/rundir/journal.h"
 #include "core/rundir/rundir.h"
 #include "net/io/blob/blob.h"
@@ -22,6 +23,9 @@
 #include <math.h>
 #include <stdio.h>
 #include <string.h>
+
+/* The end of a training is kept if the disk has room for so many more. */
+#define SPARE_CHECKPOINTS 4
 
 struct snapshot {
     struct params *params;
@@ -431,13 +435,25 @@ checkpoint_fill_meta(const struct checkpoint_place *place,
 }
 
 static int
-mark_timed(const char *dir, struct err *err)
+add_mark(const char *dir, const char *mark, struct err *err)
 {
-    char *path = fs_join(dir, CHECKPOINT_TIMED);
+    char *path = fs_join(dir, mark);
     int r = path ? fs_write(path, "", 0, err) : err_nomem(err);
 
     mem_free(path);
     return r;
+}
+
+/* It is of no use unless the ends of all trainings before it are kept. */
+static bool
+keeps_end(const char *run, const struct snapshot *s)
+{
+    uint64_t n_free = 0;
+
+    return s->state.is_ended && fs_space(run, &n_free, NULL) == 0 &&
+           n_free / SPARE_CHECKPOINTS >= s->program_state->shm.n_bytes &&
+           checkpoint_trainings_count(run, s->version) + 1 ==
+               s->state.earlier_trainings;
 }
 
 static int
@@ -455,17 +471,19 @@ write_files(const char *dir, const struct checkpoint_place *place,
         write_numbers(&m, dir, s->job_text ? &own : place, s, &hash, err) ==
             0 &&
         write_state(&m, dir, hash, s, err) == 0 &&
-        (!s->state.is_timed || mark_timed(dir, err) == 0))
+        (!s->state.is_timed || add_mark(dir, CHECKPOINT_TIMED, err) == 0) &&
+        (!keeps_end(place->run, s) ||
+         add_mark(dir, CHECKPOINT_ENDED, err) == 0))
         r = manifest_write(&m, dir, s->version, err);
     manifest_release(&m);
     return r;
 }
 
-static bool
-is_timed(const char *run, uint64_t version)
+bool
+checkpoint_has_mark(const char *run, uint64_t version, const char *mark)
 {
     char *dir = rundir_checkpoint(run, version);
-    bool is_marked = dir && fs_has(dir, CHECKPOINT_TIMED);
+    bool is_marked = dir && fs_has(dir, mark);
 
     mem_free(dir);
     return is_marked;
@@ -476,7 +494,8 @@ static void
 remove_old(const struct checkpoint_place *place, uint64_t version)
 {
     uint64_t *v = NULL;
-    bool is_new_timed = is_timed(place->run, version);
+    bool is_new_timed =
+        checkpoint_has_mark(place->run, version, CHECKPOINT_TIMED);
     bool spares_next = is_new_timed && place->keep > 1;
     size_t n, n_kept = 1;
 
@@ -488,9 +507,12 @@ remove_old(const struct checkpoint_place *place, uint64_t version)
         if (v[i] >= version) /* the new one, and damaged ones after it */
             continue;
         if (!place->last_good || v[i] <= *place->last_good) {
-            stays = is_timed(place->run, v[i])
-                        ? spares_next
-                        : is_new_timed || ++n_kept <= place->keep;
+            if (checkpoint_has_mark(place->run, v[i], CHECKPOINT_ENDED))
+                stays = true;
+            else if (checkpoint_has_mark(place->run, v[i], CHECKPOINT_TIMED))
+                stays = spares_next;
+            else
+                stays = is_new_timed || ++n_kept <= place->keep;
             spares_next = false;
         }
         if (!stays)
@@ -501,7 +523,7 @@ remove_old(const struct checkpoint_place *place, uint64_t version)
 
 /* Is there a whole checkpoint of this version?  Its content would be the same.
  * A damaged one is replaced once the draft is complete, and so is a timed one
- * if the new one is not. */
+ * if the new one is not.  The end of a training replaces any other kind. */
 static int
 find_same(const char *dir, const struct snapshot *s, bool *same,
           struct err *err)
@@ -509,6 +531,7 @@ find_same(const char *dir, const struct snapshot *s, bool *same,
     struct err why = ERR_INIT;
 
     *same = !s->state.is_revised && fs_exists(dir) &&
+            (!s->state.is_ended || fs_has(dir, CHECKPOINT_ENDED)) &&
             (s->state.is_timed || !fs_has(dir, CHECKPOINT_TIMED)) &&
             checkpoint_check(dir, &why) == 0;
     return why.code == ERR_NOMEM ? err_nomem(err) : 0;

@@ -41,6 +41,7 @@ struct checkpoint_state {
      * same version is replaced.  This is not saved. */
     bool is_revised;
     bool is_timed; /* only the clock has asked for this checkpoint */
+    bool is_ended; /* it has the end of the last of the earlier trainings */
 };
 
 /* Everything that a checkpoint holds, at one moment: a reference to the
@@ -97,7 +98,7 @@ int snapshot_copy_layout(struct snapshot *s,
  *
  * Timed checkpoints do not count towards `keep`, and remove no others.  The
  * next checkpoint removes them, but a timed one spares its predecessor unless
- * `keep` is 1. */
+ * `keep` is 1.  Those that trainings.h needs do not count, and stay. */
 int checkpoint_write(const struct checkpoint_place *place,
                      const struct snapshot *s, struct err *err);
 
@@ -124,8 +125,9 @@ struct checkpoint_reading {
 int checkpoint_read_program_state(const char *path,
                                   struct checkpoint_reading *x,
                                   struct err *err);
-/* ERR_CONFIG if it was taken after the first training of a program. */
-int checkpoint_check_resumable(const char *path, struct err *err);
+/* Reads those counts of a program's checkpoint that need no tensors. */
+int checkpoint_load_counts(const char *path, struct checkpoint_state *state,
+                           uint64_t *version, struct err *err);
 /* Fills store, assign and state from a checked checkpoint folder.  The caller
  * sets state->data_hash.  Refuses other data, another seed, other shards and
  * parameters whose checksum differs from the saved one.  In lockstep it reads

@@ -15,6 +15,9 @@
 /* An empty file that marks a timed checkpoint.  The manifest does not list it,
  * so that a user can delete it to keep the checkpoint. */
 #define CHECKPOINT_TIMED "timed"
+/* This one marks the last checkpoint of a training: see trainings.h. */
+#define CHECKPOINT_ENDED "ended"
+bool checkpoint_has_mark(const char *run, uint64_t version, const char *mark);
 
 /* Fills in what a model file says about itself: its job and the encoding of its
  * data, so that "ebsp eval" and "ebsp predict" need nothing else. Returns how

@@ -8,4 +8,5 @@ libebsp_a_SOURCES += \
 	src/core/checkpoint/program_read.c \
 	src/core/checkpoint/program_state.c src/core/checkpoint/program_state.h \
 	src/core/checkpoint/read.c \
-	src/core/checkpoint/rescue.c src/core/checkpoint/rescue.h
+	src/core/checkpoint/rescue.c src/core/checkpoint/rescue.h \
+	src/core/checkpoint/trainings.c src/core/checkpoint/trainings.h

@@ -281,18 +281,30 @@ check_epochs(const struct jcur *cursors, const struct job *job, struct err *err)
 }
 
 static int
-read_program(const struct jcur *root, const struct job *job, struct optim *o,
-             struct checkpoint_state *st, struct err *err)
+read_counts(const struct jcur *root, struct checkpoint_state *st,
+            struct err *err)
 {
-    int64_t samples = 0, steps = 0;
+    int64_t samples = 0, steps = 0, trainings = 0;
 
-    if (!job_is_program(job))
-        return 0;
     if (jcur_int(root, "samples", 0, INT64_MAX, &samples, err) != 0 ||
-        jcur_int(root, "steps", 0, INT64_MAX, &steps, err) != 0)
+        jcur_int(root, "steps", 0, INT64_MAX, &steps, err) != 0 ||
+        jcur_int_or(root, "earlier_trainings", 0, INT64_MAX, &trainings, err) !=
+            0)
         return -1;
     st->samples = (uint64_t)samples;
     st->steps = (uint64_t)steps;
+    st->earlier_trainings = (uint64_t)trainings;
+    return 0;
+}
+
+static int
+read_program(const struct jcur *root, const struct job *job, struct optim *o,
+             struct checkpoint_state *st, struct err *err)
+{
+    if (!job_is_program(job))
+        return 0;
+    if (read_counts(root, st, err) != 0)
+        return -1;
     return jcur_ints_or(root, "tensor_updates", job_get_segments(job)->n, 0,
                         INT64_MAX, (int64_t *)optim_get_counts(o), err);
 }
@@ -401,19 +413,21 @@ checkpoint_load(const char *path, const struct job *job, struct store *store,
 }
 
 int
-checkpoint_check_resumable(const char *path, struct err *err)
+checkpoint_load_counts(const char *path, struct checkpoint_state *st,
+                       uint64_t *version, struct err *err)
 {
     char *state = fs_join(path, CHECKPOINT_STATE);
     struct json_doc doc = {0};
     int r = state ? json_doc_load(&doc, state, err) : err_nomem(err);
 
-    if (r == 0 && json_object_get(doc.root, "earlier_trainings"))
-        r = err_set(err, ERR_CONFIG,
-                    "%s: the script had gone on to another training or to "
-                    "further parameters, and a checkpoint does not have what "
-                    "came before: start a new run; ebsp.load reads the model "
-                    "of this one",
-                    path);
+    if (r == 0) {
+        struct jcur root = jcur_root(&doc);
+
+        if (jcur_int(&root, "version", 0, INT64_MAX, (int64_t *)version, err) !=
+                0 ||
+            read_sums(&root, st, err) != 0 || read_counts(&root, st, err) != 0)
+            r = -1;
+    }
     json_doc_release(&doc);
     mem_free(state);
     return r;

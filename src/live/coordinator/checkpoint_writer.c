@@ -229,6 +229,12 @@ checkpoint_writer_is_busy(const struct checkpoint_writer *k)
 }
 
 bool
+checkpoint_writer_has_queue(const struct checkpoint_writer *k)
+{
+    return k->next.s;
+}
+
+bool
 checkpoint_writer_is_holding_off(const struct checkpoint_writer *k)
 {
     return uv_is_active((const uv_handle_t *)&k->retry);

@@ -50,6 +50,8 @@ const struct checkpoint_place *
 checkpoint_writer_get_place(const struct checkpoint_writer *k);
 /* A snapshot is being written or waits. */
 bool checkpoint_writer_is_busy(const struct checkpoint_writer *k);
+/* True while a snapshot waits behind the one that is being written. */
+bool checkpoint_writer_has_queue(const struct checkpoint_writer *k);
 /* The last snapshot failed, and the next try is not due yet. */
 bool checkpoint_writer_is_holding_off(const struct checkpoint_writer *k);
 /* Calls no handler from here on.  Finishes the snapshot being written, then

@@ -184,7 +184,8 @@ take_snapshot(struct trained_model *m, bool final, bool is_timed)
     events_flush(m->c.events); /* stored before the checkpoint */
     trained_model_get_sums(m, &st);
     st.is_revised = m->is_recalibrated;
-    st.is_timed = is_timed;
+    st.is_ended = m->has_ended_training;
+    st.is_timed = is_timed && !st.is_ended;
     snap = snapshot_new(m->c.job, m->ledger.store, m->ledger.assign, &st, &err);
     is_taken =
         snap && m->coordinator->placement->save(m, snap, final, &err) == 0;

@@ -304,7 +304,7 @@ const char *coordinator_get_checkpoint(const struct coordinator *co);
  * evaluate and save that model has failed. */
 bool coordinator_lacks_saver(const struct coordinator *co);
 /* True if the program has ended a training in order to begin another.  Such a
- * run takes no new workers, and cannot be resumed. */
+ * run takes no new workers. */
 bool coordinator_is_past_first_training(const struct coordinator *co);
 #define COORDINATOR_NO_NEWCOMERS                                               \
     "a new worker cannot enter after the script's first training"

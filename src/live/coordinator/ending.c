@@ -81,7 +81,7 @@ coordinator_is_stop_asked(const struct coordinator *co)
     return co->clock.stop_asked_ns != 0;
 }
 
-/* No checkpoint of a later training can be resumed. */
+/* A later training may lack the checkpoints that a new start needs. */
 struct coordinator_setback
 coordinator_get_setback(const struct coordinator *co)
 {

@@ -50,7 +50,9 @@ trained_model_load(struct trained_model *m, bool share, int reserved_fd,
                  "no shared memory for the parameters, see \"ulimit -f\"; "
                  "workers here use connections");
     }
-    if (!m->c.resume)
+    /* In these cases the checkpoint may have another training's tensors. */
+    if (!m->c.resume || m->earlier_trainings > 0 ||
+        m->before.earlier_trainings > 0)
         return ledger_init_from(&m->ledger, err);
     if (checkpoint_load(m->c.resume, job, m->ledger.store, m->ledger.assign,
                         &m->before, err) != 0)

@@ -66,6 +66,7 @@ struct trained_model {
     struct checkpoint_state before; /* sums over earlier sessions */
     uint64_t samples_before;
     uint64_t earlier_trainings; /* of its program, before the one under way */
+    bool has_ended_training;    /* and has not begun the next one */
     struct checkpoint_writer *writer;
     struct {
         struct epoch_timer timer;

@@ -3,6 +3,7 @@
 #include "base/buf.h"
 #include "base/log.h"
 #include "base/os/shell.h"
+#include "core/checkpoint/trainings.h"
 #include "live/coordinator/coordinator.h"
 #include "live/run/train.h"
 
@@ -46,7 +47,7 @@ train_add_old_files(const struct train *t, const char *run,
              "the lead failed after training: its files may be old or missing\n"
              "the final model is in %s, which ebsp.load reads",
              coordinator_get_checkpoint(co));
-    if (coordinator_is_past_first_training(co))
+    if (!checkpoint_trainings_are_kept(run))
         return;
     buf_adds(to, "\nto run the script on it: ");
     train_add_command(t, run, NULL, to);

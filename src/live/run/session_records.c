@@ -5,6 +5,7 @@
 #include "base/fs.h"
 #include "base/mem.h"
 #include "core/checkpoint/checkpoint.h"
+#include "core/checkpoint/trainings.h"
 #include "core/job/tuning.h"
 #include "core/rundir/events.h"
 #include "core/rundir/run_address.h"
@@ -143,7 +144,7 @@ describe_next_steps(const struct running *r, const struct err *failure,
         buf_adds(to, "\n");
         train_add_old_files(r->t, r->run, r->coordinator, to);
     } else if (!will_recur(r, failure) &&
-               !coordinator_is_past_first_training(r->coordinator) &&
+               checkpoint_trainings_are_kept(r->run) &&
                ((r->reported && coordinator_get_checkpoint(r->coordinator)) ||
                 r->checkpoint)) {
         buf_adds(to, "; to go on: ");

@@ -64,6 +64,7 @@ class Results(Listener, Drafting, Rule):
             return view.drafts.covers(path) and any(
                 path == x for _, x in view.drafts.list_open())
         return (self._replays or self._membership.skips_as_lead()
+                or self._membership.repeats_training
                 or not self._writes(path)
                 or self._begins_again() and os.path.isfile(path)
                 and not has_changed(path, self._own["since"]))

@@ -12,6 +12,28 @@
 
 /* ---- the run ------------------------------------------------------------- */
 
+/* The run counts on from its newest checkpoint, although the programs begin
+ * with their first training. */
+static int
+load_model(struct coordinator *co, struct err *err)
+{
+    struct trained_model *m = co->model;
+    uint64_t version;
+
+    if (!co->c.resume)
+        return trained_model_load(m, false, -1, err);
+    if (checkpoint_load_counts(co->c.resume, &m->before, &version, err) != 0 ||
+        checkpoint_trainings_find(&co->program->resumed, co->c.run,
+                                  co->c.resume, err) != 0)
+        return err_wrap(err, "resume");
+    if (trained_model_load(m, false, -1, err) != 0)
+        return -1;
+    store_set_version(m->ledger.store, version);
+    m->ledger.samples = m->before.samples;
+    m->samples_before = ledger_get_samples(&m->ledger);
+    return 0;
+}
+
 /* The ledger is made again when the first program has described its tensors. */
 int
 program_load(struct coordinator *co, struct err *err)
@@ -27,10 +49,7 @@ program_load(struct coordinator *co, struct err *err)
     p->reserved_fd = -1;
     p->journal.file.run = co->c.run;
     trained_model_init_only(co);
-    if (co->c.resume && checkpoint_check_resumable(co->c.resume, err) != 0)
-        return err_wrap(err, "resume");
-    if (program_note_command(co, err) != 0 ||
-        trained_model_load(co->model, false, -1, err) != 0)
+    if (program_note_command(co, err) != 0 || load_model(co, err) != 0)
         return -1;
     p->notice_size =
         (uint32_t)strnlen(co->model->before.notice, sizeof p->notice);
@@ -60,6 +79,7 @@ program_close(struct coordinator *co)
         program_drop_model(w);
     }
     journal_close(&co->program->journal.file);
+    checkpoint_trainings_release(&co->program->resumed);
     command_release(&co->program->command);
     dealer_release(&co->program->dealer);
     if (co->program->reserved_fd >= 0)

@@ -44,6 +44,11 @@ take_model(struct coordinator *co, const struct jcur *model, struct err *err)
         *now = before;
         return -1;
     }
+    store_set_version(co->model->ledger.store, store_get_version(old.store));
+    co->model->ledger.samples = old.samples;
+    co->model->has_ended_training = false;
+    co->program->repeats_training =
+        co->model->earlier_trainings < co->program->resumed.n_ended;
     ledger_release(&old);
     program_model_release(&before);
     EACH_SLOT (w, co)
@@ -92,14 +97,9 @@ static int
 take_next(struct coordinator *co, const struct jcur *root, struct err *err)
 {
     struct trained_model *m = co->model;
-    uint64_t version = store_get_version(m->ledger.store);
-    uint64_t samples = m->ledger.samples;
 
-    m->c.resume = NULL; /* that checkpoint has the first training's tensors */
     if (take_model(co, root, err) != 0)
         return -1;
-    store_set_version(m->ledger.store, version);
-    m->ledger.samples = samples;
     epoch_timer_start(&m->saved.timer, co->c.job->checkpoint_every,
                       ledger_epochs(&m->ledger));
     dealer_release(&co->program->dealer);

@@ -41,7 +41,7 @@ take_write(struct worker_slot *w, const struct msg_journal *m, bool leads)
     struct run_program *p = w->coordinator->program;
     struct err err = ERR_INIT;
 
-    if (leads && m->serial > w->program->last_write) {
+    if (leads && !p->repeats_training && m->serial > w->program->last_write) {
         p->journal.writer = w;
         if (journal_write(&p->journal.file, m->offset, m->bytes, m->n, &err) !=
             0)

@@ -20,6 +20,7 @@
 #define EBSP_LIVE_COORDINATOR_PROGRAM_PROGRAM_H
 
 #include "base/buf.h"
+#include "core/checkpoint/trainings.h"
 #include "core/job/command/command.h"
 #include "core/ledger/dealer.h"
 #include "core/rundir/journal.h"
@@ -114,6 +115,10 @@ struct memory_need {
 #define PROGRAM_EPOCHS_COMPARED 64
 
 struct run_program {
+    struct checkpoint_trainings resumed; /* empty in a new run */
+    /* The training had ended before the run was resumed.  It then makes no
+     * step, and changes neither the checkpoints nor the journal. */
+    bool repeats_training;
     struct dealer dealer;   /* has no queues until a model is known */
     int reserved_fd;        /* memory for the parameters until then, or -1 */
     uint32_t owner;         /* rank whose model the others must have */

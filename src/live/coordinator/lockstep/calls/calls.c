@@ -289,6 +289,13 @@ lockstep_advance(struct coordinator *co)
 static void
 take_step(struct worker_slot *w)
 {
+    if (w->coordinator->program->repeats_training) {
+        coordinator_failf(
+            w->coordinator, ERR_CONFIG,
+            "the script trains on in a training that it had "
+            "ended: only the last one of a run can become longer");
+        return;
+    }
     turn_down_optional_calls(w->coordinator);
     send_out_leavers(w->coordinator);
     if (lockstep_is_member(w))

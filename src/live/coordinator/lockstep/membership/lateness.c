@@ -153,20 +153,22 @@ lateness_check(struct coordinator *co)
     if (!lockstep_is_member(&co->slot[co->lead]) || !lead->has_called ||
         (lead->call.flags & (EBSP_COLLECT_GOES_ON | EBSP_COLLECT_BY_USER)) !=
             EBSP_COLLECT_GOES_ON ||
-        lockstep_ends_training(&lead->call))
+        lockstep_ends_training(&lead->call) || co->program->repeats_training)
         return;
     EACH_MEMBER (w, co)
         if (is_late(w, lead))
             leave_behind(w);
 }
 
+/* A worker that misses a repeated training, which is short, would be lost to
+ * all later ones. */
 bool
 lateness_allows_start(const struct coordinator *co)
 {
     const struct worker_slot *first = &co->slot[0];
 
     return (first->lockstep->call.flags & EBSP_COLLECT_GOES_ON) &&
-           admission_may_begin_with(first) &&
+           !co->program->repeats_training && admission_may_begin_with(first) &&
            program_has_waited_for_start(co, STATE_COSTS *
                                                 lockstep_time_state(first));
 }

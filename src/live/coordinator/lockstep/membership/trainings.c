@@ -7,7 +7,8 @@
  * There are no members between two trainings, and the run waits twice for all
  * who go on.  When they have sent MODEL, none uses the old vectors, and these
  * are made anew for the lead's tensors.  When they have called ENTER, they
- * become the members. */
+ * become the members.  In a resumed run they then get the checkpoint of that
+ * training (checkpoint/trainings.h). */
 #include "base/clock.h"
 #include "base/mem.h"
 #include "live/coordinator/lockstep/lockstep.h"
@@ -114,11 +115,12 @@ answer_all(struct coordinator *co, struct result *state)
 
 /* Before its first push the policy holds all who join behind the first.  A
  * member in the middle of a step cannot wait for that, so it stays with the
- * policy. */
+ * policy.  So does one that has only repeated its training. */
 static void
 end_membership(struct worker_slot *w, bool is_in_step)
 {
-    if (!is_in_step || program_is_proven(w->coordinator)) {
+    if (!(is_in_step || w->coordinator->program->repeats_training) ||
+        program_is_proven(w->coordinator)) {
         lockstep_dismiss(w, MEMBER_BETWEEN, "its training has ended");
         return;
     }
@@ -254,6 +256,7 @@ renew_model(struct coordinator *co, struct err *err)
     l->last_step.note = NULL;
     l->last_step.epoch = l->last_step.steps = l->total = l->from = 0;
     l->is_whole = false;
+    l->state.read_id = 0;
     co->model->eval.peak = SCORE_NONE;
     l->began.samples = co->model->ledger.samples;
     l->began.version = store_get_version(co->model->ledger.store);
@@ -280,7 +283,7 @@ accept_models(struct coordinator *co)
 
 /* A worker that the policy would hold enters as a newcomer instead. */
 static void
-admit_all(struct coordinator *co)
+admit_all(struct coordinator *co, struct blob *state)
 {
     struct run_lockstep *l = co->lockstep;
 
@@ -310,9 +313,36 @@ admit_all(struct coordinator *co)
     l->newcomers = (struct run_newcomers){.began_ns = clock_now_ns()};
     l->n_calls++;
     EACH_MEMBER (w, co) {
-        lockstep_send(w, &(struct result){.has_members = true});
+        lockstep_send(w,
+                      &(struct result){.flags = state ? EBSP_RESULT_STATE : 0,
+                                       .has_members = true,
+                                       .blob = state});
         lockstep_end_call(w);
     }
+}
+
+static void
+begin_training(struct coordinator *co)
+{
+    struct err err = ERR_INIT;
+    struct blob *state = NULL;
+
+    if (lockstep_find_checkpoint(co) && lockstep_recover(co, &state, &err) != 0)
+        coordinator_fail(co, &err);
+    else
+        admit_all(co, state);
+    blob_drop(&state);
+}
+
+/* The thread that reads a checkpoint uses the table of tensors.  A checkpoint
+ * that waits for the writer would be replaced by the next one. */
+static bool
+are_checkpoints_ready(struct coordinator *co)
+{
+    if (co->lockstep->stage == STAGE_OPENING)
+        return !co->lockstep->state.reading &&
+               !checkpoint_writer_has_queue(co->model->writer);
+    return !lockstep_find_checkpoint(co) || lockstep_prepare_recovery(co);
 }
 
 /* The run would otherwise wait for joiners, or for hosts that are away. */
@@ -335,8 +365,7 @@ void
 lockstep_advance_trainings(struct coordinator *co)
 {
     give_up_if_deserted(co);
-    /* The thread that reads a checkpoint uses the table of tensors. */
-    if (!lockstep_is_between(co) || co->lockstep->state.reading ||
+    if (!lockstep_is_between(co) || !are_checkpoints_ready(co) ||
         !have_all_arrived(co))
         return;
     remove_missing(co);
@@ -345,5 +374,5 @@ lockstep_advance_trainings(struct coordinator *co)
     if (co->lockstep->stage == STAGE_OPENING)
         accept_models(co);
     else
-        admit_all(co);
+        begin_training(co);
 }

@@ -110,7 +110,8 @@ recovery_advance(struct coordinator *co)
     if (r && !r->is_done)
         waits_note_own(co, "the checkpoint is being read",
                        r->files.progress.done, r->files.progress.total);
-    else if (r && (lockstep_count_members(co) > 0 || lockstep_is_between(co)))
+    else if (r && (lockstep_count_members(co) > 0 ||
+                   co->lockstep->stage == STAGE_OPENING))
         recovery_close(co);
 }
 
@@ -132,7 +133,7 @@ take_reading(struct coordinator *co, struct blob **state, uint64_t *samples,
         return -1;
     store_set_version(l->store, version);
     l->lockstep_hash = r->files.hash;
-    *samples = st.samples;
+    *samples = co->program->repeats_training ? l->samples : st.samples;
     *state = blob_ref(r->files.state);
     recovery_close(co);
     return 0;
@@ -219,12 +220,15 @@ go_back_to_checkpoint(struct coordinator *co, const char *path,
 const char *
 lockstep_find_checkpoint(const struct coordinator *co)
 {
+    const struct checkpoint_trainings *resumed = &co->program->resumed;
     const struct trained_model *m = co->model;
 
-    if (coordinator_is_past_first_training(co) &&
-        m->saved.version <= co->lockstep->began.version)
-        return NULL;
-    return m->saved.path ? m->saved.path : co->c.resume;
+    if (m->saved.path && (!coordinator_is_past_first_training(co) ||
+                          m->saved.version > co->lockstep->began.version))
+        return m->saved.path;
+    return m->earlier_trainings < resumed->n
+               ? resumed->path[m->earlier_trainings]
+               : NULL;
 }
 
 int

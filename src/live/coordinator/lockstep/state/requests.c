@@ -77,6 +77,7 @@ complete_training(struct coordinator *co, struct result *r,
                   struct result *state)
 {
     co->model->earlier_trainings++;
+    co->model->has_ended_training = true;
     if (co->placement->servers)
         co->placement->servers->retire(co);
     if (co->lockstep->stop.asked_ns || *co->lockstep->stop.why)

@@ -162,6 +162,11 @@ lockstep_save(struct trained_model *m, struct snapshot *snapshot, bool is_final,
 {
     struct run_state *s = &m->coordinator->lockstep->state;
 
+    if (m->coordinator->program->repeats_training) {
+        snapshot_free(snapshot);
+        blob_drop(&s->saved);
+        return 0;
+    }
     if (snapshot_copy_layout(snapshot, checkpoint_writer_get_place(m->writer),
                              err) != 0)
         return -1;
@@ -369,16 +374,20 @@ saving_yields_to(const struct worker_slot *w)
 }
 
 /* A run that is being stopped may soon be killed, so it first secures a
- * checkpoint of which the greater part has come. */
+ * checkpoint of which the greater part has come.  It could not be resumed
+ * without that of its last training. */
 bool
 saving_make_room(struct coordinator *co)
 {
     const struct blob_in *in = &get_upload(co)->in;
     bool stops = co->lockstep->stop.asked_ns != 0;
+    bool is_of_earlier_training =
+        coordinator_is_past_first_training(co) &&
+        co->model->saved.taken.version == co->lockstep->began.version;
 
     if (!holds_memory(co))
         return true;
-    if (stops && in->pace.n_got > in->n_bytes / 2)
+    if (stops && (is_of_earlier_training || in->pace.n_got > in->n_bytes / 2))
         (void)saving_await(co);
     else if (stops ||
              co->slot[co->lead].lockstep->call.kind == EBSP_COLLECT_END)
