@@ -202,18 +202,22 @@ class _Methods:
         self._loads_generators = False
 
     def finalize_training(self, own: Any, *args: Any, **options: Any) -> Any:
-        """Only the worker that leads now loads the best checkpoint."""
+        """Only the worker that leads now loads the best checkpoint. A repeated
+        training has that model, and a later one may have replaced the file."""
         self._record.freeze()
         self._follow_lead()
+        loads = (self._run.group.leads
+                 and not self._run.membership.repeats_training)
         self._trainer.state.best_model_checkpoint = (
-            self._find_best_checkpoint() if self._run.group.leads else None)
-        self._check_best_checkpoint()
+            self._find_best_checkpoint() if loads else None)
+        if loads:
+            self._check_best_checkpoint()
         return own(*args, **options)
 
     def _check_best_checkpoint(self) -> None:
         state, group = self._trainer.state, self._run.group
         is_first = group.rank == 0 and self._run.membership.is_founder
-        if (group.leads and not is_first and state.best_global_step
+        if (not is_first and state.best_global_step
                 and self._trainer.args.load_best_model_at_end
                 and not str(state.best_model_checkpoint).endswith(
                     f"-{state.best_global_step}")):
