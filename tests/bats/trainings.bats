@@ -62,11 +62,21 @@ resumes_as_alone() {
 
 has_kept() { [ "$(find run -name ended | wc -l)" -eq "$1" ]; }
 
+kill_in_second() {
+    comes_to second-0-3 "${first[@]}"
+    while_running has_kept 1
+    kill -KILL "${pids[-1]}"
+    finish "${pids[-1]}"
+    rm gate-*
+    within 60 no_leftovers
+}
+
 @test "a loop that is interrupted in its second and third training resumes as it runs alone" {
     transfers 2
     interrupt_at second-1-2 "${first[@]}"
-    interrupt_at third-3-1 --resume run
+    interrupt_at third-1-4 --resume run
     resumes_as_alone
+    json_true run/summary.json '.trainings == 3'
     quick_jq -es '.[(map(.event) | rindex("run")):] |
         any(.event == "push" and .rank == 1 and .samples > 0)' run/events.jsonl
     expect 0 replay run --policy "$restless"
@@ -76,13 +86,16 @@ has_kept() { [ "$(find run -name ended | wc -l)" -eq "$1" ]; }
 # bats test_tags=extra
 @test "a run that is killed before its second training has a checkpoint resumes as it runs alone" {
     transfers 2 accumulating
-    comes_to second-0-3 "${first[@]}"
-    while_running has_kept 1
-    kill -KILL "${pids[-1]}"
-    finish "${pids[-1]}"
-    rm gate-*
-    within 60 no_leftovers
+    kill_in_second
     resumes_as_alone
+}
+
+# bats test_tags=extra
+@test "such a run is not checked if its second training begins with another loss" {
+    transfers 1 halving
+    kill_in_second
+    expect 0 run --resume run
+    stdout_has "not checked, because the resumed script has begun a training with another loss"
 }
 
 # bats test_tags=extra
@@ -165,6 +178,8 @@ has_kept() { [ "$(find run -name ended | wc -l)" -eq "$1" ]; }
     have_passed 2
     expect 0 replay run
     expect 0 chaos --check run
+    expect 3 run --resume run
+    stderr_has "the script had gone on to further parameters"
 }
 
 # bats test_tags=extra
@@ -180,6 +195,16 @@ has_kept() { [ "$(find run -name ended | wc -l)" -eq "$1" ]; }
     verdict=$only_cut way="cut" equals_alone fabric accelerate lightning hugging_face
     [[ $stderr != *removed* ]]
     [ "$(echo passed-*)" = passed-0 ]
+}
+
+# bats test_tags=extra
+@test "a resumed Trainer has the best model of each training, although they share a folder" {
+    need_newest_python
+    export LONELY=1
+    equals_alone hugging_face
+    rm passed-0
+    expect 0 run --resume run
+    [ -e passed-0 ]
 }
 
 # bats test_tags=extra

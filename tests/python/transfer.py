@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Three trainings of an unchanged loop, each with a best model and an early
-stop. The second has a new head on the first model, and the third trains the
-second model on with a new optimizer.
+stop. The second has a new head on the first model, and the third trains all
+layers of a copy of the second.
 
-    transfer.py FOLDER [accumulating]
+    transfer.py FOLDER [accumulating] [halving]
 
 Before a mini-batch it waits while the file gate-TRAINING-EPOCH-BATCH exists,
 and says so.
@@ -78,10 +78,13 @@ def train(model, parameters, name):
 os.makedirs(FOLDER, exist_ok=True)
 first = nn.Sequential(nn.Linear(6, 16), nn.Tanh(), nn.Linear(16, 2))
 scores = [train(first, first.parameters(), "first")]
+if "halving" in sys.argv:  # a resumed script does that twice
+    first[0].weight.data /= 2
 second = nn.Sequential(*copy.deepcopy(first)[:2].requires_grad_(False),
                        nn.Linear(16, 4), nn.Tanh(), nn.Linear(4, 2))
 scores.append(train(second, second[2:].parameters(), "second"))
-scores.append(train(second, second[2:].parameters(), "third"))
+third = copy.deepcopy(second).requires_grad_()
+scores.append(train(third, third.parameters(), "third"))
 with torch.no_grad():
-    for number in *scores, first(x).sum(), second(x).sum():
+    for number in scores + [f(x).sum() for f in (first, second, third)]:
         say(f"{number:.3f}")
