@@ -77,7 +77,7 @@ kill_in_second() {
     interrupt_at third-1-4 --resume run
     resumes_as_alone
     json_true run/summary.json '.trainings == 3'
-    quick_jq -es '.[(map(.event) | rindex("run")):] |
+    jq_true -s '.[(map(.event) | rindex("run")):] |
         any(.event == "push" and .rank == 1 and .samples > 0)' run/events.jsonl
     expect 0 replay run --policy "$restless"
     expect 0 chaos --check run
