@@ -135,16 +135,17 @@ class Values:
         numbers. A replay loads its first mini-batches in any case."""
         self._n_loads += 1
         if self._n_loads <= _COMPARED_LOADS:
-            own = sketches.read(sketches.sketch_inputs(
-                list(filter(is_dense, list_tensors(batch)))))
-            is_same = sketches.are_close(own,
-                                         self._journal.recall(SAMPLES, own))
+            is_same = self._is_as_before(SAMPLES, batch)
             self._has_other_samples |= self._has_other_seeds and not is_same
 
     def is_same_pass(self, losses: Any) -> bool:
         """Whether the first losses of the next training are as they were."""
-        own = sketch_inputs(list(filter(is_dense, list_tensors(losses))))
-        return are_close(own, self._journal.recall(NEXT_LOSSES, own))
+        return self._is_as_before(NEXT_LOSSES, losses)
+
+    def _is_as_before(self, key: int, value: Any) -> bool:
+        own = sketches.read(sketches.sketch_inputs(
+            list(filter(is_dense, list_tensors(value)))))
+        return sketches.are_close(own, self._journal.recall(key, own))
 
     # ---- replays ----
 
