@@ -20,7 +20,7 @@ BALANCE_SOURCES = \
 	plugins/balance/options.h plugins/balance/probe.c \
 	plugins/balance/planned.c plugins/balance/planned.h \
 	plugins/balance/rest.c plugins/balance/rounds.c \
-	plugins/balance/share.c plugins/balance/sizes.c \
+	plugins/balance/share.c plugins/balance/sizes.c plugins/balance/solo.c \
 	$(SPLIT_SOURCES) plugins/act.h plugins/steps.h
 
 policy_PROGRAMS += plugins/balance.so

@@ -90,6 +90,7 @@ lockstep_forget_times(struct balance *b)
     b->lockstep.by_lead = (struct wasted_time){0};
     b->lockstep.plans.round = (struct cost){0};
     b->lockstep.probe = (struct probe){.n = b->lockstep.probe.n};
+    b->lockstep.solo = (struct solo){0};
 }
 
 /* A worker that was of no use for one kind of share may be for the other. */
@@ -158,7 +159,7 @@ time_push(struct balance *b, const struct ebsp_event *e)
     int64_t busy_ns = e->compute_ns + e->data_ns;
 
     m->last_ns = 0;
-    if (work.share == 0 || m->rests)
+    if (solo_observe(b, e) || work.share == 0 || m->rests)
         return;
     if (b->n_present == 1) {
         if (!is_untimed)
@@ -324,10 +325,12 @@ lockstep_collect(struct balance *b, uint64_t n_timed, struct split_goal *goal)
 void
 lockstep_choose(struct balance *b)
 {
+    int was_solo = b->lockstep.solo.is_on;
+
     b->lockstep.n_rounds++;
     b->lockstep.n_of_kind++;
-    b->lockstep.is_probing = 0;
-    if (!rest_choose(b) && !b->lockstep.is_planned && !probe_choose(b) &&
-        !lockstep_is_frozen(b))
+    b->lockstep.is_probing = b->lockstep.solo.is_on = 0;
+    if (!was_solo && !rest_choose(b) && !solo_choose(b) &&
+        !b->lockstep.is_planned && !probe_choose(b) && !lockstep_is_frozen(b))
         sizes_choose(b);
 }

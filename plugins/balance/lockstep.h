@@ -13,7 +13,8 @@
  * planned.c   times the windows whose shares the coordinator chooses
  * rest.c      chooses the workers that rest
  * machines.c  knows what the exchange costs, also with fewer machines
- * probe.c     changes the shares briefly, to learn how the times follow */
+ * probe.c     changes the shares briefly, to learn how the times follow
+ * solo.c      gives the lead a whole mini-batch, to learn its time alone */
 #ifndef EBSP_BALANCE_LOCKSTEP_H
 #define EBSP_BALANCE_LOCKSTEP_H
 
@@ -28,6 +29,10 @@
 #define GROWTH      1.5 /* of a share beyond the largest one so far */
 #define COMPILE_NS  1e9 /* a new size that costs less has compiled nothing */
 #define NOISY_NS    2e9 /* a busy machine may lose so much time by chance */
+#define FEW_ROUNDS  3   /* of a steady and certain waste, before a rest */
+/* The hooks and copies of an exchange count as computing, and may take so long
+ * in each round. */
+#define HIDDEN_NS 5e6
 
 /* Equal workers never show how their time depends on the size.  If one alone
  * may save this part of a step, finding out may cost that part of the run. */
@@ -88,6 +93,19 @@ struct probe {
     double at_stake_ns; /* the most of that which one worker alone could save */
 };
 
+/* See solo.c. */
+struct solo {
+    uint32_t n;      /* that were timed */
+    uint32_t worker; /* the lead at that time */
+    uint64_t total;  /* its samples */
+    double ns;       /* the longest time for these */
+    int is_on;       /* the next round is one */
+    int is_awaited;  /* the push of that round */
+
+    /* These are about the timed rounds before the first, as in a probe. */
+    double spent_ns, at_stake_ns;
+};
+
 struct lockstep {
     uint32_t window;      /* whole mini-batches in a step; 0: they are cut */
     uint32_t freeze;      /* the option */
@@ -126,6 +144,8 @@ struct lockstep {
     /* probe.c */
     double first_ns; /* the longest step before a worker was timed */
     struct probe probe;
+
+    struct solo solo;
 };
 
 /* ---- lockstep.c ---------------------------------------------------------- */
@@ -183,5 +203,15 @@ void rest_recall(struct balance *b);
 
 /* Returns true if it has set the shares, or needs them to stay. */
 int probe_choose(struct balance *b);
+
+/* Returns true if the next round is a solo, or the shares have to stay. */
+int solo_choose(struct balance *b);
+/* Returns true if it has taken the push, whose time fits no other share. */
+int solo_observe(struct balance *b, const struct ebsp_event *e);
+/* True if the worker is to have no samples in the next round. */
+int solo_spares(const struct balance *b, uint32_t worker);
+/* Of the worker on a whole mini-batch, with copies that it would save alone.
+ * 0: no solo tells it, or the worker has been alone since. */
+double solo_get_time(const struct balance *b, const struct worker *w);
 
 #endif

@@ -15,10 +15,8 @@
 #define LEAST_GROWTH 1.25 /* that says more than the usual changes */
 #define BACK_OFF     4 /* each probe waits so many times as long as the last */
 
-/* The hooks and copies of an exchange count as computing, and may take so long
- * in each round.  With many small kernels they take up to this part of it,
+/* With many small kernels the time HIDDEN_NS grows to this part of a round,
  * which is too rare to probe for, but counts once a probe is made. */
-#define HIDDEN_NS   5e6
 #define HIDDEN_PART 0.33
 /* Beyond so many times the usual a round has a pause in it, for example to save
  * a model, which a worker alone would make as well. */
@@ -79,7 +77,7 @@ is_due(const struct balance *b, const struct part *largest)
                              m->busy.start < SLACK * largest->order;
     double n = fmax(probe->n, seems_proportional);
 
-    return !cost_is_known(&m->alone) &&
+    return !cost_is_known(&m->alone) && b->lockstep.solo.n == 0 &&
            probe->at_stake_ns >= fmax(NOISY_NS, SLACK * probe->spent_ns) &&
            CURIOSITY * probe->spent_ns >=
                pow(BACK_OFF, n) * get_price(&b->lockstep, largest);

@@ -27,8 +27,7 @@
  * NOISY_NS, or to STEADY_NS with only the least of any of its rounds.  The same
  * two times decide when a rest is taken back; see has_lost_time. */
 #define STEADY_NS   3e8
-#define FEW_ROUNDS  3 /* of a steady waste that is certain */
-#define MANY_ROUNDS 8 /* of any other */
+#define MANY_ROUNDS 8 /* of a waste that is not steady and certain */
 
 #define TRIAL_ROUNDS  8 /* at least, from the start of a rest to the return */
 #define RETURN_ROUNDS 2 /* are lost while a worker gets the state */
@@ -187,10 +186,12 @@ leave_alone(const struct balance *b, struct worker *w)
     struct cost_line busy = cost_get(&m->busy);
     double total = (double)lockstep_get_total(b);
     double lag_ns = machines_get_lag(b, w);
+    double solo_ns = solo_get_time(b, w);
+    double least_ns = solo_ns > 0 ? (1 - SLACK) * solo_ns : busy.each * total;
+    double most_ns = solo_ns > 0 ? solo_ns : cost_time(&busy, total);
     struct choice c = {.least_ns =
-                           lag_ns +
-                           busy.each * total * fmax(m->loading, 1 - m->loading),
-                       .most_ns = lag_ns + cost_time(&busy, total),
+                           lag_ns + least_ns * fmax(m->loading, 1 - m->loading),
+                       .most_ns = lag_ns + most_ns,
                        .only = w};
 
     if (cost_is_known(&m->alone))
@@ -339,7 +340,7 @@ count_round(struct balance *b, struct wasted_time *t, const struct choice *c,
     double price_ns = TRIAL_ROUNDS * fmax(0, c->most_ns - together_ns) +
                       RETURN_ROUNDS * together_ns;
 
-    if (c->may_try)
+    if (c->may_try && solo_get_time(b, c->only) == 0)
         hope_ns = fmin(hope_ns, get_flat_time(b, c->only, together_ns));
     if (is_faster(hope_ns, together_ns))
         add_waste(b, t, together_ns, together_ns - hope_ns,

@@ -87,11 +87,12 @@ release(struct balance *b, uint32_t i, enum state state)
         .struct_size = sizeof a,
         .kind = EBSP_ACTION_RELEASE,
         .worker = i,
-        .flags = (w->lockstep.rests ? EBSP_RELEASE_REST : 0) |
-                 (b->lockstep.recalls ? EBSP_RELEASE_RECALL : 0) |
-                 (b->lockstep.is_probing ? EBSP_RELEASE_TRIAL : 0) |
-                 (plans ? EBSP_RELEASE_PLANS : 0) |
-                 (is_local ? EBSP_RELEASE_SCALED : 0),
+        .flags =
+            (w->lockstep.rests || solo_spares(b, i) ? EBSP_RELEASE_REST : 0) |
+            (b->lockstep.recalls ? EBSP_RELEASE_RECALL : 0) |
+            (b->lockstep.is_probing ? EBSP_RELEASE_TRIAL : 0) |
+            (plans ? EBSP_RELEASE_PLANS : 0) |
+            (is_local ? EBSP_RELEASE_SCALED : 0),
         .steps = steps,
         .contribution = is_local ? EBSP_PUSH_DELTA : EBSP_PUSH_GRADIENT,
         .batch = plans && b->lockstep.is_planned ? 0 : w->order,

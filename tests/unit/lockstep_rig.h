@@ -51,6 +51,8 @@ struct world {
     double noise;            /* times vary by up to this share */
     uint32_t flags;          /* of all pushes */
     bool keeps_lead;
+    /* The lead has the first mini-batch, and a part takes so much longer. */
+    double splitting;
     bool ends_early; /* a window ends after the lead's mini-batches */
     /* The cables' time for an exact sum among the machines up to this one, as
      * it is told, and as it is if that differs. */
@@ -182,6 +184,8 @@ cut(const struct world *s, uint32_t length, uint64_t *count)
         member[i].share = w->how.batch ? w->how.batch : s->total / s->n + 1;
         member[i].most = length > 0 ? 0 : most;
     }
+    for (uint32_t i = 0; s->splitting > 0 && s->n_steps == 0 && i < s->n; i++)
+        member[i].share = i == s->lead;
     (void)ebsp_cut(member, sizeof *member, s->n, 1,
                    length > 0 ? length : s->total, count);
 }
@@ -272,6 +276,7 @@ compute(struct world *s, uint32_t i, uint32_t length, uint64_t count)
     double data_ms = passes * size * d->loading;
     unsigned n_seen = w->n_seen[(int)size]++;
 
+    ms += count > 0 && count < s->total ? s->splitting : 0;
     if (count_members(s) > 1)
         ms += d->copying;
     else

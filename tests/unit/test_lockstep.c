@@ -462,6 +462,41 @@ probes_cost_little(void)
     is_int(s.n_rests, 0, "the time in which the lead saves earns no trial");
 }
 
+/* Returns the seconds until one worker is left, or 1000. */
+static double
+time_sharing(const char *spec, struct world s)
+{
+    begin(&s, spec);
+    while (count_members(&s) > 1 && s.n_steps < 400)
+        play(&s, 1);
+    end(&s);
+    return count_members(&s) > 1 ? 1000 : (double)s.now_ns / 1e3 / MS;
+}
+
+static void
+a_solo_shows_the_time_alone(const char *spec)
+{
+    const struct device card = {.each = 0.001, .fixed = 48};
+    struct world s = {.device = {{.each = 1}, {.each = 2.5}},
+                      .splitting = 100,
+                      .sum = 60,
+                      .noise = 0.05};
+    double seconds = time_sharing(spec, s);
+
+    ok(seconds < 3, "%s: split calls that lose end after %.1f s", spec,
+       seconds);
+    seconds = time_sharing(spec, (struct world){.device = {card, card},
+                                                .splitting = 12,
+                                                .sum = 10,
+                                                .noise = 0.05});
+    ok(seconds < 3, "and after %.1f s if launches are the limit", seconds);
+    s.splitting = 10;
+    s.sum = 8;
+    s = run(spec, s, 400);
+    ok(s.n_rests == 0 && s.seat[0].n_seen[128] == 2,
+       "where they gain, one solo is all that it costs to know that");
+}
+
 /* Small changes of the shares may reveal the fixed time of one worker only. */
 static void
 the_slower_worker_never_takes_over(void)
@@ -589,6 +624,8 @@ main(void)
     hidden_costs_are_found();
     a_probe_finds_a_fixed_time();
     probes_cost_little();
+    a_solo_shows_the_time_alone("balance");
+    a_solo_shows_the_time_alone("auto");
     a_certain_saving_puts_off_no_trial();
     the_slower_worker_never_takes_over();
     a_trial_may_fail();

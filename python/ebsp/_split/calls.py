@@ -21,7 +21,7 @@ import traceback
 import weakref
 from dataclasses import dataclass, field
 from functools import partial
-from time import monotonic
+from time import monotonic, monotonic_ns
 from typing import Any, Callable, Hashable, Iterator, Sequence
 
 import torch
@@ -236,7 +236,9 @@ class Calls:
         if kind.n_left < 0:
             self.run.stopwatch.spoil()
             if self._group.leads:
+                began_ns = monotonic_ns()
                 self._renew(kind, module, arguments, compute)
+                self.run.meetings.spend(monotonic_ns() - began_ns)
         output = self._split(kind, module, arguments, compute)
         if self._group.leads and self._is_evaluating():
             self._count_evaluation(kind.seconds if output else 0)

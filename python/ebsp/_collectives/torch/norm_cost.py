@@ -39,6 +39,7 @@ class NormCost(Listener):
         self._passed_ns = 0
         self._whole_ns = math.inf  # of a mini-batch in this worker alone
         self._trips_ns = 0.0  # of a mini-batch, as they were last measured
+        self._is_single = False  # only one of the members has a share
 
     def may_be_local(self) -> bool:
         return self.is_local or self.is_open and self._n_looks < _LOOKS
@@ -50,9 +51,12 @@ class NormCost(Listener):
                                  / coming.cut.fraction)
 
     def on_step(self) -> None:
+        """In a single step the policy may only time the lead."""
         shares = [share for _, share, _ in self._group.cutter.latest]
+        was_single, self._is_single = self._is_single, (
+            len(shares) > 1 == sum(map(bool, shares)))
         if (self._group.leads and not self.is_local
-                and len(shares) > 1 == sum(map(bool, shares))
+                and was_single and self._is_single
                 and self._trips_ns > _MOST_PART * self._whole_ns):
             self._group.warn_of_obstacle(
                 "one worker computes all mini-batches, because exact "
