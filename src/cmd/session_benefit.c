@@ -5,9 +5,6 @@
 
 #include <math.h>
 
-/* The estimate cannot tell a factor between these from 1. */
-#define LOSING  0.95
-#define GAINING 1.05
 /* A worker has computed little below this part of the busiest one's samples. */
 #define LITTLE 0.1
 /* A worker that has missed most steps may have had a few very long ones. */
@@ -86,7 +83,7 @@ is_credible(const struct benefit *b, const struct gain *g)
         if (json_get_number(w, "rank") == g->rank && has_computed_little(b, w))
             return false;
     }
-    return g->times > 0 && !(b->is_single && g->times >= GAINING);
+    return g->times > 0 && !(b->is_single && g->times >= GAIN_NOTABLE);
 }
 
 struct benefit
@@ -98,12 +95,12 @@ benefit_find(const struct json_doc *summary)
 
     add_up(&b);
     b.is_single = json_array_size(get_workers(&b)) > 1 &&
-                  b.samples < GAINING * get_samples(b.busiest);
+                  b.samples < GAIN_NOTABLE * get_samples(b.busiest);
     if (at.v && gain_read(&g, &at, NULL) == 0 && is_credible(&b, &g)) {
         b.gain = gain_describe(&g);
-        b.kind = g.times < GAINING ? BENEFIT_NONE
-                 : g.is_bound      ? BENEFIT_POSSIBLE
-                                   : BENEFIT_GAINED;
+        b.kind = g.times < GAIN_NOTABLE ? BENEFIT_NONE
+                 : g.is_bound           ? BENEFIT_POSSIBLE
+                                        : BENEFIT_GAINED;
     } else if (b.is_single) {
         b.kind = BENEFIT_NONE;
     }
@@ -212,7 +209,7 @@ print_short_steps(FILE *to, const struct benefit *b)
     {
         step_s += get_computing(w) / json_get_number(w, "iterations");
     }
-    if (json_get_number(gain, "times") < LOSING && step_s < SHORT_S)
+    if (json_get_number(gain, "times") < GAIN_LOSING && step_s < SHORT_S)
         fprintf(to,
                 "steps of %.3g ms are too short to share: one worker is "
                 "faster\n",

@@ -169,9 +169,16 @@ test_cut(void)
 static void
 test_changes_that_mislead(void)
 {
-    struct run r = cut(0, 0.0015);
+    struct run r = cut(0, 0.001);
     struct gain g;
 
+    r.machine[1].step_s = 0.15;
+    make_steps(&r, 30, 64, 64);
+    r.machine[1].step_s = 0;
+    make_steps(&r, 20, RESTS, 128);
+    expect(&r, 1, 50 * 0.128, 0.03, "work that only shared steps have");
+
+    r = cut(0, 0.0015);
     make_steps(&r, 3, 64, 64);
     r.machine[1].sample_s = 0.001;
     make_steps(&r, 97, 48, 80);
@@ -361,7 +368,13 @@ test_words(void)
            "passes that did not count 30%, repeated fixed costs 0%",
            "the rest");
     g.is_bound = true;
-    ok(!strncmp(gain_describe(&g).line[0], "at most 1.31", 12), "a bound");
+    is_str(gain_describe(&g).line[0],
+           "too little is known of worker 2 alone to estimate the gain",
+           "a bound is not shown");
+    g.times = 0.7;
+    is_str(gain_describe(&g).line[0],
+           "hardly faster than worker 2 alone, or slower",
+           "but a low one is an answer");
     is_int(gain_describe(&(struct gain){0}).n, 0, "no words without a gain");
 }
 

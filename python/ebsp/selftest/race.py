@@ -49,8 +49,7 @@ def list_cards(n_gpus: int, parts: Sequence[int]) -> list[Card]:
 
 
 def find_estimate(output: str) -> str:
-    found = re.findall(r"((?:at most )?[\d.]+) times as fast as worker",
-                       output)
+    found = re.findall(r"([\d.]+) times as fast as worker", output)
     return str(found[-1]) if found else "none"
 
 

@@ -76,12 +76,19 @@ gain_describe(const struct gain *g)
     struct gain_text t = {.n = g->times > 0 ? GAIN_LINES : 0};
     char *lost = t.line[1];
 
-    (void)str_printf(
-        t.line[0], GAIN_CAP_LINE,
-        "%s%.2f times as fast as worker %u alone (estimated)%s",
-        g->is_bound ? "at most " : "", g->times, g->rank,
-        g->is_bound ? "; the run has seen too little of it for a closer figure"
-                    : "");
+    if (!g->is_bound)
+        (void)str_printf(t.line[0], GAIN_CAP_LINE,
+                         "%.2f times as fast as worker %u alone (estimated)",
+                         g->times, g->rank);
+    else if (g->times < GAIN_NOTABLE)
+        (void)str_printf(t.line[0], GAIN_CAP_LINE,
+                         "hardly faster than worker %u alone, or slower",
+                         g->rank);
+    else
+        (void)str_printf(t.line[0], GAIN_CAP_LINE,
+                         "too little is known of worker %u alone to estimate "
+                         "the gain",
+                         g->rank);
     for (int k = 0; k < GAIN_LOSSES; k++) {
         size_t n = strlen(lost);
 

@@ -30,6 +30,10 @@ struct gain {
     double lost[GAIN_LOSSES]; /* shares of the workers' time */
 };
 
+/* The estimate cannot tell a factor between these from 1. */
+#define GAIN_LOSING  0.95
+#define GAIN_NOTABLE 1.05
+
 /* The estimate of a longer trial leaves out so many steps, in which the run
  * makes its tests and finds the shares. */
 #define GAIN_TRIAL_WARM_UP 12
@@ -47,7 +51,7 @@ struct gain_text {
     unsigned n; /* 0 if the gain is unknown */
 };
 /* "1.31 times as fast as worker 0 alone (estimated)", and where the rest of the
- * time went. */
+ * time went.  A bound may be far from the truth, and so is not shown. */
 struct gain_text gain_describe(const struct gain *g);
 
 #endif

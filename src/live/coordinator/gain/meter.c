@@ -13,11 +13,14 @@
 #define EVALUATED 0.25
 /* Workers are alike if their speeds in the run differ by at most this share. */
 #define ALIKE 0.05
+/* So many steps without the others show a worker's time alone. */
+#define ENOUGH_LONE 8
 
 struct gain_worker {
     struct alone cut;          /* a size is the samples of a pass */
     struct alone whole;        /* a size is the passes of a step */
     struct alone_sums planned; /* a size is the work of a step */
+    struct alone_sums lone;    /* its steps with all samples, which are sizes */
     double samples;            /* of all members, in its timed steps */
     double own_samples;        /* its part of these */
     bool has_counted;          /* it has had samples, in any step */
@@ -89,6 +92,11 @@ time_passes(struct gain_worker *w, const struct gain_step *s,
         w->samples += (double)s->samples;
         w->own_samples += p->work > 0 ? p->work * total : own;
     }
+    if (p->samples == s->samples)
+        alone_sums_add(&w->lone, &(struct alone_step){.size = own,
+                                                      .whole = own,
+                                                      .seconds = p->train_s,
+                                                      .is_timed = p->is_timed});
     if (!s->is_whole) {
         alone_add(&w->cut, &x);
         return;
@@ -216,26 +224,32 @@ add_times(struct alone_time x, struct alone_time y)
                                                                  : y.is_bound};
 }
 
-/* A worker that has only made dummy passes is no standard for the run. */
+/* A worker that has only made dummy passes is no standard for the run.  The
+ * work of dividing a step passes for computing, so steps without it say more.
+ */
 static struct pace
 get_pace(const struct gain_worker *w)
 {
     struct alone_time t;
+    bool is_seen;
 
     if (!w || w->samples == 0 || !w->has_counted)
         return (struct pace){0};
     t = add_times(alone_estimate(&w->cut, INFINITY),
                   alone_estimate(&w->whole, OPTIMIZER_PASSES));
     t = add_times(t, alone_sums_estimate(&w->planned, OPTIMIZER_PASSES));
-    return (struct pace){.sample_s = t.seconds / w->samples,
-                         .once_s =
-                             w->cut.pauses_s + w->whole.pauses_s +
-                             w->planned.passes.pauses_s +
-                             fmax(fmax(w->cut.warm_up_s, w->whole.warm_up_s),
-                                  w->planned.passes.warm_up_s),
-                         .fixed_s = w->shared_s * t.fixed_s / t.own_s,
-                         .speed = w->own_samples / t.own_s,
-                         .is_bound = t.is_bound};
+    is_seen = w->lone.n >= ENOUGH_LONE;
+    return (struct pace){
+        .sample_s =
+            is_seen ? alone_sums_estimate(&w->lone, 0).seconds / w->lone.whole
+                    : t.seconds / w->samples,
+        .once_s = w->cut.pauses_s + w->whole.pauses_s +
+                  w->planned.passes.pauses_s +
+                  fmax(fmax(w->cut.warm_up_s, w->whole.warm_up_s),
+                       w->planned.passes.warm_up_s),
+        .fixed_s = w->shared_s * t.fixed_s / t.own_s,
+        .speed = w->own_samples / t.own_s,
+        .is_bound = t.is_bound && !is_seen};
 }
 
 /* Among workers that are alike, the one that seems fastest is the one whose
