@@ -156,6 +156,16 @@ goes_back() {
 }
 
 # bats test_tags=extra
+@test "nor does one that BatchNorm would spoil" {
+    alone plain penalty
+    script_shares 1:1
+    expect 0 run -r run -n 2 "${command[@]}"
+    stderr_has "one worker computes each mini-batch, because the loss has a second derivative"
+    stdout_has "result: no difference found"
+    equals_alone
+}
+
+# bats test_tags=extra
 @test "a trainer shares the rows of a single sample" {
     alone series
     expect 0 run -r run -n 2 "${command[@]}"

@@ -67,6 +67,7 @@ class Cause(enum.Enum):
     FAILED = "the loss cannot be computed on a part of a mini-batch"
     GATHERS = "the loss gathers from all workers"
     LOADING = "the loader gives a sample another way each time"
+    SECOND_DERIVATIVE = "the loss has a second derivative of a BatchNorm"
     MEMORY = "a worker has too little memory to test cut mini-batches"
 
 

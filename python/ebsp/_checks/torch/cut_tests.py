@@ -25,7 +25,8 @@ _FIRST_TESTS = 3  # because one share may hide a cause by chance
 _GROWTH, _GROWTH_AT_EPOCHS, _FIRST_LATE = 4, 1.5, 16
 _LEAST_SAMPLES = 4  # two for each part
 # Whole mini-batches are right for these.
-_STOPPING = *CERTAIN, Cause.CARRIED_STATE, Cause.NOISE, Cause.FAILED
+_STOPPING = (*CERTAIN, Cause.CARRIED_STATE, Cause.NOISE, Cause.FAILED,
+             Cause.SECOND_DERIVATIVE)
 # With these no test can tell, so a cut goes on only if the user has chosen it.
 _UNTESTABLE = Cause.GATHERS, Cause.LOADING
 
@@ -149,9 +150,14 @@ class CutTests(Listener):
         if not self._cause and cut and cut.count and (
                 self._is_late or self._n_made < _FIRST_TESTS):
             own.begin()
-            cause = self._compare(window, own).cause
+            outcome = self._compare(window, own)
+            cause = outcome.cause
             if may_start_again and cause and cause is not Cause.MEMORY:
                 self._group.start_splitting(cause.value)
+            if (outcome.has_second_derivative and not may_start_again
+                    and may_split()
+                    and not self._run.batch_norm.cost.is_local):
+                cause = Cause.SECOND_DERIVATIVE
             is_untested = cause in _UNTESTABLE or (cause is Cause.SLIGHT
                                                    and not self._has_cut)
             if cause in _STOPPING or is_untested and may_split():

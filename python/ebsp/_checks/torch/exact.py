@@ -50,6 +50,8 @@ class Outcome(NamedTuple):
     cause: Cause | None = None
     is_blank: bool = False  # all gradients were 0
     has_left_trace: bool = False
+    # Of a BatchNorm in training mode, which is right only for its own share.
+    has_second_derivative: bool = False
 
     @property
     def has_passed(self) -> bool:
@@ -76,7 +78,7 @@ class CutTest:
         self._rows = range(samples.first.start, samples.second.stop)
         self._trial = Trial(0, range(0), 0)
         self._scale: float = 1
-        self._has_gathered = False
+        self._has_gathered = self._has_second_derivative = False
         # These layers compute as in an evaluation. In a run BatchNorm spans
         # the shares, or the verdict names it.
         self._still = set(filter(pytorch.is_batch_norm,
@@ -119,7 +121,8 @@ class CutTest:
             self._whole = whole = self._make(Kind.WHOLE)
             found = comparison.compare(
                 lambda kind: whole if kind is Kind.WHOLE else self._make(kind))
-        return Outcome(found.cause, not whole.norm)
+        return Outcome(found.cause, not whole.norm,
+                       has_second_derivative=self._has_second_derivative)
 
     def _repeats(self, answer: Callable[[Any], Any] = lambda x: x,
                  diverges: bool = False) -> bool:
@@ -164,6 +167,13 @@ class CutTest:
         def hold_still(layer: Module, inputs: Any) -> None:
             layer.training = False  # eval() may do more, such as merge weights
 
+        def note_derivative(_: Tensor) -> None:
+            self._has_second_derivative |= torch.is_grad_enabled()
+
+        def watch_output(layer: Module, inputs: Any, output: Tensor) -> None:
+            if not torch.compiler.is_compiling() and output.requires_grad:
+                output.register_hook(note_derivative)
+
         model = self._pass.model
         self._conditions = Conditions(model, lambda: self._trial)
         with contextlib.ExitStack() as stack:
@@ -176,6 +186,8 @@ class CutTest:
             enter(pytorch.offloading_compiled())
             for layer in self._still:
                 enter(layer.register_forward_pre_hook(hold_still))
+                if layer.training and pytorch.is_batch_norm(layer):
+                    enter(layer.register_forward_hook(watch_output))
             yield stack
 
     def _make(self, kind: Kind, diverges: bool = False) -> Measured:
