@@ -43,7 +43,7 @@ from .roll_call import RollCall
 # for lack of something to divide.
 _WARM_UP = 64
 _TOLD_AT = 7  # the mini-batch at which a loop hears of an option without use
-_LONG_EVALUATION = 16  # calls; fewer do not pay for the tests of a split
+_LONG_EVALUATION = 4  # calls; fewer do not pay for the tests of a split
 _MOST_OBSTRUCTED = 4  # see Calls.n_obstructed
 _MOST_SERIAL = 3  # windows in a row; a single one may have had a validation
 _LOOKS_APART = 17  # mini-batches; see Loop.has_drawn
