@@ -210,8 +210,8 @@ int solo_choose(struct balance *b);
 int solo_observe(struct balance *b, const struct ebsp_event *e);
 /* True if the worker is to have no samples in the next round. */
 int solo_spares(const struct balance *b, uint32_t worker);
-/* Of the worker on a whole mini-batch, with copies that it would save alone.
- * 0: no solo tells it, or the worker has been alone since. */
+/* Returns the worker's time for a whole mini-batch, with copies that it would
+ * save alone.  0: no solo tells it, or the worker has been alone since. */
 double solo_get_time(const struct balance *b, const struct worker *w);
 
 #endif
