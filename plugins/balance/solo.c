@@ -23,6 +23,7 @@ find_soloist(struct balance *b)
     for (struct worker *w = b->workers; w < b->workers + b->n_workers; w++)
         if (lockstep_takes_part(w) && (w->lockstep.flags & EBSP_SHARE_LEADS) &&
             w->lockstep.proven >= b->total && w->lockstep.busy.n > 0 &&
+            w->lockstep.last_share < b->total &&
             !cost_is_known(&w->lockstep.alone))
             return w;
     return NULL;

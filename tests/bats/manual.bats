@@ -68,9 +68,9 @@ page_options() {
         { help_options "$sub" && printf '%s\n' --help --version; } | sed "s/=$//; s/^/$sub /"
     done >known
     sed 's/^[a-z]* /any /' known >anywhere
-    # These are options of Slurm, accelerate (--gpu_ids), pkg-config, pip and tar, and those of
-    # the hidden `ebsp worker`.
-    printf '%s\n' 'any --'{gpus-per-node,ntasks-per-gpu,gpu,cflags,force-reinstall,no-deps,upgrade,null} \
+    # These are options of Slurm, accelerate (--gpu_ids), pkg-config, pip, tar and the self-test,
+    # and those of the hidden `ebsp worker`.
+    printf '%s\n' 'any --'{gpus-per-node,ntasks-per-gpu,gpu,cflags,force-reinstall,no-deps,upgrade,null,parts} \
         {any,worker}' --'{fetch,hashes,receive,session,join-from-stdin} >other
     # The style sheet of reports has variables that look like options.
     find "$EBSP_SRCDIR"/{src,plugins,python} \( -name '*.[ch]' -o -name '*.py' \) \

@@ -47,7 +47,7 @@ is_followed() {
     unpack_versions
     for run in ?/runs/* 2/loops/*/; do
         echo "$run"
-        if [[ $run == @(1/runs/elasticbsp|1/runs/stopped|2/runs/version) ]]; then
+        if [[ $run == @(1/runs/@(elasticbsp|stopped)|2/runs/@(auto|balance|version)|2/loops/@(accumulated|split)/) ]]; then
             is_followed "$run"
             continue
         fi
