@@ -33,8 +33,8 @@ class _Run(NamedTuple):
     tensors: list[Tensor]
 
 
-class _Written:
-    """A mark of writes, which takes them out of the ring when they arrive."""
+class _Copied:
+    """A mark of copies, which takes them out of the ring when they arrive."""
 
     def __init__(self, event: Mark, ring: Ring, device: torch.device) -> None:
         self._event, self._ring, self._position = event, ring, ring.position
@@ -182,12 +182,11 @@ class Streamed(Mapped):
         return event
 
     def mark_writes(self) -> Mark:
-        return _Written(self._down.record_event(), self._down_ring,
-                        self._device)
+        return _Copied(self._down.record_event(), self._down_ring,
+                       self._device)
 
     def mark_reads(self) -> Mark:
-        event: Mark = self._up.record_event()
-        return event
+        return _Copied(self._up.record_event(), self._up_ring, self._device)
 
     def finish(self) -> None:
         _cuda.synchronize(self._device)
