@@ -259,6 +259,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_output/results/__init__.py \
 	python/ebsp/_output/results/beside.py \
 	python/ebsp/_output/results/caches.py \
+	python/ebsp/_output/results/doubles.py \
 	python/ebsp/_output/results/drafting.py \
 	python/ebsp/_output/results/drafts.py \
 	python/ebsp/_output/results/folders.py \

@@ -62,8 +62,9 @@ resumes_as_alone() {
 
 has_kept() { [ "$(find run -name ended | wc -l)" -eq "$1" ]; }
 
+# By then the log has the lines of an epoch that no checkpoint has.
 kill_in_second() {
-    comes_to second-0-3 "${first[@]}"
+    comes_to second-1-2 "${first[@]}"
     while_running has_kept 1
     kill -KILL "${pids[-1]}"
     finish "${pids[-1]}"

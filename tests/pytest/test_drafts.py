@@ -13,6 +13,7 @@ import numpy as np
 import pytest
 
 from ebsp._output.results import caches, drafts, scratch, twins
+from ebsp._output.results.doubles import Doubles
 from ebsp._output.results.view import Rule, View
 from ebsp._patch import names
 
@@ -220,3 +221,22 @@ def test_a_search_for_a_module_bypasses_the_view(view):
     ("a1.jpg", "b2.jpg", {})])
 def test_files_are_twins_only_in_series_of_one_length(own, leads, pairs):
     assert twins.find_files(own.split(), leads.split()) == pairs
+
+
+@pytest.mark.parametrize("gained, again, left", [
+    ("2\n3\n", "2\n3\n4\n", "2\n3\n4\n"),
+    ("2\n3 is cut", "2\n3 is cut off\n", "2\n3 is cut off\n"),
+    ("2\nforeign\n", "2\n3\n4\n5\n6\n", "2\nforeign\n2\n3\n4\n5\n6\n"),
+    ("2\n3\n", "2\n", "2\n3\n2\n")])
+def test_a_log_loses_only_what_it_has_twice(tmp_path, gained, again, left):
+    log, first, resumed = tmp_path / "log", Doubles(), Doubles()
+    log.write_text("1\n")
+    first.note_log(str(log))
+    sizes = first.save()
+    log.write_text("1\n" + gained)
+    resumed.go_back(sizes)
+    log.write_text("1\n" + gained + again)
+    resumed.remove(held={str(log)})
+    assert log.read_text() == "1\n" + gained + again
+    resumed.remove(held=())
+    assert log.read_text() == "1\n" + left

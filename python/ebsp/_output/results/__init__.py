@@ -17,6 +17,7 @@ a copy that only this worker sees, and that ends with it.
     caches.py    the files that are no results, and so are always real
     journal.py   what a process has made before its join
     found.py     what the run has made at which step, and what it has found
+    doubles.py   the lines of a log that steps which are made again repeat
     twins.py     folders and files that a counter or the clock has named anew
     scratch.py   the worker's temporary folder, and the links that end with it
 """

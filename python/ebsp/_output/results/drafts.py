@@ -279,6 +279,12 @@ class Drafts:
         return [(fd, x) for fd, x in found
                 if x in self.logs or x in plain and fd > 2]
 
+    def list_positioned(self) -> set[str]:
+        """Those open files that are written at a place, and not at their end.
+        """
+        return {path for fd, path in self.list_open()
+                if not fcntl.fcntl(fd, fcntl.F_GETFL) & os.O_APPEND}
+
     def flush(self) -> None:
         for file in list(self.files):
             with contextlib.suppress(OSError, ValueError):

@@ -10,9 +10,12 @@ from ..._process import has_left_training
 from ..._script import name_line
 from ..claims import is_on_local_disk
 from . import scratch
+from .doubles import Doubles
 from .drafting import has_changed
 from .start import view
 from .training import Results
+
+_doubles = Doubles()  # a training may go on from the checkpoint of the last
 
 
 class OneFolder(Results):
@@ -30,6 +33,8 @@ class OneFolder(Results):
         super().note_change(path, mode)
         if mode not in ("", "d") and not self.is_draft(path):
             self._bind_lead()
+        if "a" in mode:
+            _doubles.note_log(path)
         if "w" in mode or "x" in mode:
             self._false.discard(path)
             if not (self._is_current() or self._run.has_trainer):
@@ -55,6 +60,12 @@ class OneFolder(Results):
             with view.plain(), self._unwatched():
                 self._renew_drafts()
         super()._switch()
+        self._remove_doubles()
+
+    def _remove_doubles(self) -> None:
+        if _doubles.awaited and not self.is_draft():
+            with view.plain(), self._unwatched():
+                _doubles.remove(view.drafts.list_positioned())
 
     def _renew_drafts(self) -> None:
         """The tensors that a script saves in repeated steps are not those of
@@ -106,13 +117,19 @@ class OneFolder(Results):
 
     def on_save(self, state: dict[str, Any]) -> None:
         super().on_save(state)
+        self._remove_doubles()
         state["results"] = self._home or self._own
+        with view.plain():
+            state["logs"] = _doubles.save()
 
     def on_load(self, state: dict[str, Any], has_members: bool) -> None:
         if not self._home:
             self._adopt(state.get("results", {**self._own, "since": 0}))
             if self._group.leads:
                 self._tell_places(is_after_loss=False)
+        if not has_members:
+            with view.plain():
+                _doubles.go_back(state.get("logs", {}))
         super().on_load(state, has_members)
 
     def _meet(self) -> None:
