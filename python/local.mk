@@ -254,6 +254,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_output/listeners.py \
 	python/ebsp/_output/logs.py \
 	python/ebsp/_output/loop_end.py \
+	python/ebsp/_output/outermost.py \
 	python/ebsp/_output/outputs.py \
 	python/ebsp/_output/overtime.py \
 	python/ebsp/_output/results/__init__.py \
@@ -317,6 +318,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_skip/averages.py \
 	python/ebsp/_skip/blocks.py \
 	python/ebsp/_skip/buffers.py \
+	python/ebsp/_skip/last_lines.py \
 	python/ebsp/_skip/loop.py \
 	python/ebsp/_skip/losses.py \
 	python/ebsp/_skip/outputs.py \

@@ -56,7 +56,7 @@ verdict="no difference found"
     EPOCHS=2 expect 0 run -r run -n 2 -p "$restless" "${command[@]}"
     cp out/prepared first
     expect 0 run --resume run
-    # A final state lacks the variables of functions, so the old file is kept.
+    # The function has ended inside an outer loop, so the final state lacks its variables.
     stdout_has "apart from the script's variable"
     cmp first out/prepared.earlier-*
     rm out/prepared.earlier-*

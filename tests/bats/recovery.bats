@@ -53,6 +53,96 @@ work_of() { sed -n 's/.*work: //p' "$1" | head -n 1; }
     ((resumed[0] <= alone[0] - 5 * 32 && resumed[2] <= alone[2] - 25))
 }
 
+# finishing: writes a script that saves its last model and then loads its best.
+finishing() {
+    need_newest_python
+    cat >finishing.py <<'END'
+import copy, os, sys, torch
+torch.manual_seed(0)
+model = torch.nn.Sequential(torch.nn.Dropout(0.2), torch.nn.Linear(3, 1))
+opt, x = torch.optim.SGD(model.parameters(), 0.6), torch.randn(32, 3)
+def say(*words):
+    print("script:", *words)
+    with open(sys.argv[1], "a") as log:
+        print(*words, file=log)
+def train(loader):
+    best_loss, total = 1e9, 0
+    for epoch in range(int(sys.argv[2])):
+        for batch in loader:
+            loss = (model(batch) - 1).square().mean()
+            loss.backward()
+            opt.step()
+            opt.zero_grad()
+            total += loss.detach()
+        say(epoch, f"{total:.4f} {loss:.4f}")
+        if loss < best_loss:
+            best, best_loss = copy.deepcopy(model.state_dict()), loss.item()
+    assert not os.path.exists("fail")
+    say("last", f"{model(x).sum():.4f}")
+    model.load_state_dict(best)
+train(torch.utils.data.DataLoader(x, 8, shuffle=True))
+say("best", f"{model(x).sum():.4f}")
+END
+}
+
+# finishes_as_alone EPOCHS
+finishes_as_alone() {
+    rm -f alone
+    expect 0 run --resume run -- "$python" finishing.py out "$1"
+    diff <("$python" finishing.py alone "$1") <(grep -o 'script: .*' <<<"$output")
+    stdout_has 'result: no difference found'
+}
+
+@test "a finished run has the last and the best model for its last lines, and for more epochs" {
+    finishing
+    expect 0 run -r run -n 1 -- "$python" finishing.py out 3
+    finishes_as_alone 3
+    cmp alone out
+    finishes_as_alone 6
+}
+
+# bats test_tags=extra
+@test "so has a run that has failed in its last lines" {
+    finishing
+    touch fail
+    expect 8 run -r run -n 1 --max-restarts 0 -- "$python" finishing.py out 3
+    rm fail
+    finishes_as_alone 3
+    cmp alone out
+}
+
+# bats test_tags=extra
+@test "a training inside another loop is not checked if it goes on from its best model" {
+    finishing
+    sed -i 's/^train(/for seed in [0]: train(/' finishing.py
+    expect 0 run -r run -n 1 -- "$python" finishing.py out 3
+    finishes_as_alone 3
+    expect 0 run --resume run -- "$python" finishing.py out 6
+    stdout_has 'result: not checked'
+    json_true run/summary.json '.verdict.reasons | any(test("last lines have changed"))'
+}
+
+# bats test_tags=extra
+@test "a finished loop without a loader prints its true losses again" {
+    need_newest_python
+    cat >steps.py <<'END'
+import torch
+torch.manual_seed(0)
+model = torch.nn.Linear(3, 1)
+opt = torch.optim.SGD(model.parameters(), 0.1)
+for step in range(12):
+    loss = model(torch.randn(8, 3)).square().mean()
+    loss.backward()
+    opt.step()
+    opt.zero_grad()
+    print("script:", step, f"{loss.item():.4f}")
+print("script:", f"{model.bias.item():.4f}")
+END
+    expect 0 run -r run -n 1 -- "$python" steps.py
+    expect 0 run --resume run
+    diff <("$python" steps.py) <(grep -o 'script: .*' <<<"$output")
+}
+
 # bats test_tags=extra
 @test "a resumed script goes on with its new rate, at its place in the schedule" {
     need_newest_python

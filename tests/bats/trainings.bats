@@ -85,6 +85,14 @@ kill_in_second() {
 }
 
 # bats test_tags=extra
+@test "a finished run resumes as it runs alone, any number of times" {
+    transfers 2
+    expect 0 run "${first[@]}"
+    resumes_as_alone
+    resumes_as_alone
+}
+
+# bats test_tags=extra
 @test "a run that is killed before its second training has a checkpoint resumes as it runs alone" {
     transfers 2 accumulating
     kill_in_second

@@ -104,6 +104,12 @@ class Listener:
     def on_turn(self) -> None:
         """The script begins a block such as main_process_first."""
 
+    def watch_loop(self, tell: Callable[[bool], None]) -> bool:
+        """Until the training goes on, calls `tell` at the head of the
+        script's outermost loop, and with True when the script leaves that.
+        Returns whether it can."""
+        return False
+
     def is_temporary(self, path: str) -> bool:
         """Whether the script has made this file, or its folder, as such."""
         return False

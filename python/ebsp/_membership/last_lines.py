@@ -21,6 +21,8 @@ from .._state import keeping
 from .._state.replica import Replica
 from .states import digest_tree, hashing
 
+MODEL = "the model"  # among the names of what has changed
+
 _ADVICE = "what it saves may differ from the script alone; " + (
     f"if that matters, {_advice.OWN_RESUME}" if _advice.is_unchanged() else
     "write `for epoch in range(ebsp.epoch(), E)`, and change only copies "
@@ -58,7 +60,7 @@ class LastLines:
         return [None]
 
     def _name_changes(self, before: list[object]) -> list[str]:
-        titles = "the model", *map(keeping.get_title, self._replica.keep)
+        titles = MODEL, *map(keeping.get_title, self._replica.keep)
         return [title for title, old, new in zip(titles, before, self._mark())
                 if old != new]
 

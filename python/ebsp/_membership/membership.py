@@ -427,7 +427,8 @@ class Membership:
         self._close_epoch()
         self._passes.set_unstepped(0)
         give(self._group, self._replica, _abi.COLLECT_STATE, what,
-             lambda: {**self._save(), **entries, "final": True},
+             lambda: {**self._save(), **entries, "final": True,
+                      "failed": True},
              _abi.COLLECT_ONLY_SAVES | _abi.COLLECT_RESEND)
 
     def give_step_back(self, entries: dict[str, Any]) -> None:

@@ -7,6 +7,7 @@ The engine does not import this folder, and --no-protect-files switches it off.
     following.py  how the other workers let the lead go first
     loop_end.py   sees the script leave its loop over the epochs
     extent.py     the lines of that loop
+    outermost.py  sees the script leave its outermost loop
     overtime.py   ends a script that only repeats the lead's last lines
     files.py      real files that several workers write
     earlier.py    copies of the models that another process has saved

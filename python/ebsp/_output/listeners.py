@@ -2,18 +2,20 @@
 """The protection of files in any run in lockstep."""
 from __future__ import annotations
 
-from typing import Any
+from typing import Any, Callable
 
 from .. import _advice, _process
 from .._client.whereabouts import name_error
 from .._error import exit_now
 from .._group.events import Epoch, Listener
+from .._group.passes import Pass
 from .._lockstep.run import LockstepRun
 from .._patch import names
 from . import audit, logs, tracing
 from .files import Files
 from .following import Following
 from .loop_end import LoopEnd
+from .outermost import Outermost
 from .overtime import limit_overtime
 from .results.folders import EachFolder, OneFolder
 from .results.start import view
@@ -35,6 +37,7 @@ class Protection(Listener):
         self.results = kind(run, self.files, self.following)
         self._loop_end = LoopEnd(run.group, run.epochs,
                                  run.membership.last_lines, owner)
+        self._outermost = Outermost(self.results.note_last_lines)
         names.on_undo(self.files.claims.release)
         names.on_undo(tracing.unwatch_lines)
 
@@ -53,6 +56,14 @@ class Protection(Listener):
         logs.settle(self._run.group.warn)
         self.following.note_epoch(what)
         self._loop_end.note_epoch(what)
+        if what.has_steps_ahead:
+            self._outermost.unwatch()
+
+    def on_backward(self, coming: Pass, losses: Any) -> None:
+        self._outermost.unwatch()
+
+    def watch_loop(self, tell: Callable[[bool], None]) -> bool:
+        return self._outermost.watch(tell)
 
     def on_load(self, state: dict[str, Any], has_members: bool) -> None:
         if state["final"]:

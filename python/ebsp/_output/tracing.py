@@ -32,14 +32,15 @@ class _Monitor:
         self._tool: int | None = None
         self._undo = contextlib.ExitStack()
 
-    def start(self, frames: list[FrameType]) -> None:
+    def start(self, frames: list[FrameType]) -> bool:
         api, events = self._api, self._events
         if self._tool is None and not self._take_tool():
-            return
+            return False
         for code in (frame.f_code for frame in frames):
             api.set_local_events(self._tool, code,
                                  events.LINE | events.PY_RETURN)
             self._undo.callback(api.set_local_events, self._tool, code, 0)
+        return True
 
     def _take_tool(self) -> bool:
         api, events = self._api, self._events
@@ -88,14 +89,15 @@ class _Tracer:
     """Before that a thread has one trace function, and another tool's stays.
     Ours is getattr, which returns None for a new frame and runs no Python."""
 
-    def start(self, frames: list[FrameType]) -> None:
+    def start(self, frames: list[FrameType]) -> bool:
         if sys.gettrace() not in (None, getattr):
-            return
+            return False
         for frame in frames:  # up to 3.10 each traced line looks at its frame
             if not (sys.version_info < (3, 11)
                     and python.shares_snapshot(frame)):
                 frame.f_trace = _trace
         sys.settrace(getattr)
+        return all(x.f_trace is _trace for x in frames)
 
     def stop(self) -> None:
         if sys.gettrace() is getattr:
@@ -106,12 +108,13 @@ _source: _Monitor | _Tracer = (
     _Monitor(sys.monitoring) if hasattr(sys, "monitoring") else _Tracer())
 
 
-def watch_lines(frames: list[FrameType], watcher: _Watcher) -> None:
+def watch_lines(frames: list[FrameType], watcher: _Watcher) -> bool:
     """Calls it before each further line of these frames, and with True when
-    one returns or raises. It is never called if other tools leave no room."""
-    if frames:
-        _watchers[watcher] = {id(x): x.f_code for x in frames}
-        _source.start(frames)
+    one returns or raises. The result is false if other tools leave no room."""
+    if not frames:
+        return False
+    _watchers[watcher] = {id(x): x.f_code for x in frames}
+    return _source.start(frames)
 
 
 def unwatch_lines(*watchers: _Watcher) -> None:

@@ -188,23 +188,26 @@ class Replay:
         state = self._membership.state
         return bool(state and state["final"] and self.steps >= self._last_step)
 
-    def end_loop(self) -> dict[str, Any] | None:
-        """The last lines of a finished training may follow. Then this returns
-        its state. A training that is only repeated replays these lines, too,
+    def end_loop(self) -> None:
+        """A training that is only repeated replays its last lines, too,
         because its state has the variables of a later place."""
         membership, generators = self._membership, self._run.generators
         if membership.is_live:
             self._loop_end = generators.save()
-        if not (membership.state and self.is_past_steps()):
-            return None
-        if membership.repeats_training:
-            if self._loop_end:
-                generators.load(self._loop_end)
-            return None
+        elif (membership.repeats_training and self.is_past_steps()
+              and self._loop_end):
+            generators.load(self._loop_end)
+
+    @property
+    def is_at_end(self) -> bool:
+        """Whether only the last lines of a finished run are to be computed."""
+        return (self.is_on and self.is_past_steps()
+                and not self._membership.repeats_training)
+
+    def end(self) -> None:
         self._switch(False)
         self._run.epochs.jump()
-        membership.restore()
-        return membership.state
+        self._membership.restore()
 
     def check_end(self) -> None:
         """The script has come to its end."""

@@ -101,7 +101,7 @@ class SkippingRun(TorchRun):
         self.values: Values = Values(self, self._replica, self.skipping,
                                      journal, self._steps)
         self.samples: Samples = Samples(
-            self, self.skipping, self.values, self._advance, self.end_loop,
+            self, self.skipping, self.values, self._advance, self._end_epoch,
             Draws(journal, self.values.is_replaying))
         self.membership.expect_replay(self._save_rest, self.values.are_false)
         self.stepping.reduce_on_use()
@@ -158,6 +158,7 @@ class SkippingRun(TorchRun):
     def _advance(self, may_give_state: bool, is_in_loader: bool) -> None:
         loop = self.skipping
         self.values.end_batch()
+        self.values.forget_last_lines()
         loop.advance(may_give_state)
         if not self.membership.is_live and loop.replay.has_arrived(loop.batch):
             self._go_live()
@@ -169,9 +170,36 @@ class SkippingRun(TorchRun):
                 self._start_again()
         self.values.begin_batch()
 
+    def _end_epoch(self) -> None:
+        self.end_loop()
+        if self.membership.is_live:
+            self._watch_loop()
+
     def end_loop(self) -> None:
-        if state := self.skipping.replay.end_loop():
-            self.values.load(state)
+        """Comes after each epoch, or each step of a loop without a loader.
+        The replay of a finished run lasts to the end of this round of the
+        outermost loop, if the journal reaches so far."""
+        replay, state = self.skipping.replay, self.membership.state or {}
+        replay.end_loop()
+        reaches = "left" in state or ("variables" in state
+                                      and "failed" not in state)
+        if replay.is_at_end and not (reaches and self._watch_loop()):
+            self._end_replay(is_at_round_end=False)
+
+    def _watch_loop(self) -> bool:
+        return any(x.watch_loop(self._end_round) for x in self.listeners)
+
+    def _end_round(self, has_left: bool) -> None:
+        with readings.unwatched():
+            if self.skipping.replay.is_at_end:
+                self._end_replay(is_at_round_end=True)
+            if (has_left and self.group.leads and self.group.is_active
+                    and not self.local.is_on):
+                self.values.note_last_lines()
+
+    def _end_replay(self, is_at_round_end: bool) -> None:
+        self.skipping.replay.end()
+        self.values.load(self.membership.state or {}, is_at_round_end)
 
     def _go_live(self) -> None:
         state = self.membership.state
@@ -243,6 +271,7 @@ class SkippingRun(TorchRun):
         """The state of a repeated training was taken at this very place."""
         self.skipping.outputs.pause()
         self._close()
+        self.values.forget_last_lines()
         if self.membership.repeats_training and (
                 state := self.membership.state):
             self.epochs.jump()

@@ -45,11 +45,11 @@ class Advance(Protocol):
 
 class Samples(samples.Samples):
     def __init__(self, run: TorchRun, loop: Loop, values: Values,
-                 advance: Advance, end_loop: Callable[[], None],
+                 advance: Advance, end_epoch: Callable[[], None],
                  draws: Draws) -> None:
         super().__init__(loop)
         self._run, self._group, self._loop = run, run.group, loop
-        self._advance, self._end_loop = advance, end_loop
+        self._advance, self._end_epoch = advance, end_epoch
         self._values, self._draws = values, draws
         self._other: Reading | None = None  # that has fed the last pass
         self._lag = 0  # the mini-batches that the loop takes ahead
@@ -139,7 +139,7 @@ class Samples(samples.Samples):
         if self._run.epochs.is_inside:
             self._run.epochs.go_outside()
             self._run.stopwatch.go_away()
-            self._end_loop()
+            self._end_epoch()
             self._tell(Epoch.ENDS)
 
     def _tell(self, what: Epoch) -> None:

@@ -3,6 +3,7 @@
 by a state at its end, and by never letting a misled script lead."""
 from __future__ import annotations
 
+import contextlib
 import sys
 from typing import Any
 
@@ -18,12 +19,14 @@ from .._journal import steps
 from .._journal.journal import NEXT_LOSSES, SAMPLES, SEEDS, Journal
 from .._journal.variables import Lack, Variables
 from .._lockstep.torch.run import TorchRun
+from .._membership.last_lines import MODEL
 from .._patch import names
 from .._split import sketches
 from .._state.torch.anatomy import is_dense
 from .._state.torch.replica import Replica
 from .._state.torch.table import fingerprint
 from . import averages
+from .last_lines import Left
 from .loop import Loop
 
 _COMPARED_LOADS = 2
@@ -50,6 +53,8 @@ class Values:
         self._has_other_seeds = self._has_other_samples = False
         self._n_loads = 0
         self._lacks: list[Lack] = []
+        self._left: Left | None = None
+        self._has_later_model = False  # than that of the script's place
         self._has_lead_part = self._has_missed_lead_part = False
         self._have_others_skipped = self._has_followed = False
         self._lead = -1  # at the last boundary between two steps
@@ -171,13 +176,27 @@ class Values:
         self._has_lead_part = True
         self._has_missed_lead_part |= not is_run
 
+    def note_last_lines(self) -> None:
+        """The script must not fail because the copies find no room."""
+        with contextlib.suppress(MemoryError, RuntimeError):
+            self._left = Left(self._replica, self._save_variables(False))
+
+    def forget_last_lines(self) -> None:
+        self._left = None
+
+    def _save_variables(self, is_within_step: bool) -> dict[str, Any]:
+        with self._loop.calls.uses.flows.hidden():
+            return self._variables.save(is_within_step)
+
     def save(self) -> dict[str, Any]:
-        group = self._group
+        group, left = self._group, self._left
+        if left:  # the last lines may have failed
+            self.end_batch()
         if self._run.membership.is_live:
             self._journal.send()
-        with self._loop.calls.uses.flows.hidden():
-            saved = self._variables.save(self._loop.accumulates and (
-                self.is_within_step or self._journal.is_in_turn))
+        saved = left.variables if left else self._save_variables(
+            self._loop.accumulates and (self.is_within_step
+                                        or self._journal.is_in_turn))
         if saved["spared"]:
             group.judge(_abi.REPORT_SAME, _SUMS)
         if self._has_lead_part and self._variables.has_model(saved):
@@ -186,18 +205,31 @@ class Values:
                 group.judge(_abi.REPORT_UNCHECKED, "a moving average may lack "
                             "the updates of the lost lead worker",
                             can_check=False)
-        return {"variables": saved}
+        return {"variables": saved, **({"left": left.save()} if left else {})}
 
-    def load(self, state: dict[str, Any]) -> None:
-        """A final state has what the last lines have left in the variables.
-        Only a script that repeats its training has run these by now."""
+    def load(self, state: dict[str, Any], is_at_round_end: bool = False
+             ) -> None:
+        """A final state has the variables of the place where the script has
+        left its loop, or else of the end of the training. At another place
+        only the copies of the model fit."""
+        left = state.get("left")
+        if left:
+            self._replica.take_values(left["values"])
+        if state.get("is loaded"):  # the script has gone on from there
+            return
+        state["is loaded"] = is_at_round_end
+        if left and is_at_round_end:
+            self._replica.generators.load(left["generators"])
+        fits = (left and is_at_round_end or not state["final"]
+                or self._run.membership.repeats_training)
         if "variables" in state:
-            self._lacks = self._variables.load(
-                state["variables"], only_models=state["final"]
-                and not self._run.membership.repeats_training)
+            self._lacks = self._variables.load(state["variables"],
+                                               only_models=not fits)
         else:
             averages.load(state.get("averages", {}), self._run.tensors)
             self._lacks = [Lack("", False)]
+        self._has_later_model = MODEL in (state.get("changed") or ()) and not (
+            fits or left and left["values"])
         self._lead = self._group.lead
         if self._group.leads:
             self._judge_lead()
@@ -239,6 +271,10 @@ class Values:
         if self._has_other_samples:
             group.judge(_abi.REPORT_UNCHECKED, "the lead's script has begun "
                         "with other samples than the run", can_check=False)
+        if self._has_later_model:
+            group.judge(_abi.REPORT_UNCHECKED, "the script goes on from a "
+                        "model that its last lines have changed",
+                        can_check=False)
         if self._has_missed:
             group.judge(_abi.REPORT_UNCHECKED, "the lead's script has "
                         "repeated steps without the numbers that it had read "

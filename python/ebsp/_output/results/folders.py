@@ -27,6 +27,7 @@ class OneFolder(Results):
         super().__init__(*args)
         self._reached = 0  # the last step at which the script was current
         self._repeated: dict[str, str] = {}  # the modes of drafts since then
+        self._last_sizes: dict[str, int] = {}  # of logs before the last lines
         self._false: set[str] = set()  # such drafts that have no real file
 
     def note_change(self, path: str, mode: str) -> None:
@@ -115,21 +116,30 @@ class OneFolder(Results):
         with view.plain(), self._unwatched():
             scratch.tell_home(home)
 
+    def note_last_lines(self) -> None:
+        if self._membership.is_live:
+            view.drafts.flush()
+            with view.plain():
+                self._last_sizes = _doubles.save()
+
     def on_save(self, state: dict[str, Any]) -> None:
         super().on_save(state)
         self._remove_doubles()
         state["results"] = self._home or self._own
         with view.plain():
             state["logs"] = _doubles.save()
+        state["logs before last lines"] = self._last_sizes
 
     def on_load(self, state: dict[str, Any], has_members: bool) -> None:
         if not self._home:
             self._adopt(state.get("results", {**self._own, "since": 0}))
             if self._group.leads:
                 self._tell_places(is_after_loss=False)
+        if "left" in state:
+            self._last_sizes = state.get("logs before last lines", {})
         if not has_members:
             with view.plain():
-                _doubles.go_back(state.get("logs", {}))
+                _doubles.go_back({**state.get("logs", {}), **self._last_sizes})
         super().on_load(state, has_members)
 
     def _meet(self) -> None:

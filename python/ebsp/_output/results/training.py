@@ -123,6 +123,9 @@ class Results(Listener, Drafting, Rule):
     def on_skipped_save(self) -> None:
         self._skipped_at = self._group.count_steps()
 
+    def note_last_lines(self) -> None:
+        """They begin. A resume of the finished run repeats them."""
+
     def on_save(self, state: dict[str, Any]) -> None:
         """A replay does not write again what a log has in its buffer now."""
         view.drafts.flush()
