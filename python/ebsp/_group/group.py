@@ -277,6 +277,22 @@ class Group:
         self._pending = kind, take
         self.cutter.reserve(n_batches, self.catch_up)
 
+    def may_answer_itself(self) -> bool:
+        """Whether this is the only member, and the run wants nothing of it."""
+        self.catch_up()
+        return self.is_active and self.size == 1 and not (
+            self.is_abandoned or self.wants_state or self.wants_state_later
+            or self.wants_checkpoint)
+
+    def answer_itself(self, n_batches: int, take: Callable[[Result], None],
+                      note: Sequence[_tree.Part], **fields: Any) -> Result:
+        """As `call_ahead`, for a call without tensors. The only member knows
+        the result, apart from what the run wants next."""
+        self.call_ahead(n_batches, take, note=note, **fields)
+        return Result(0, self.cutter.uncut, self.cutter.latest,
+                      {self.rank: memoryview(_tree.join(note))},
+                      memoryview(b""), 0, fields["present"], 0)
+
     def give_early_sums_to(self, take: Callable[[int], bool]) -> None:
         """Each call with COLLECT_EARLY repeats `take`, with a limit in
         milliseconds, until that returns False. Then it waits for the result.

@@ -10,6 +10,7 @@ import itertools
 import json
 from collections import Counter
 from functools import partial
+from time import monotonic
 from types import CodeType, FrameType
 from typing import Any, Callable, NamedTuple, Protocol
 
@@ -25,6 +26,7 @@ _TURNS = 1 << 40  # the numbers of pages that each training has
 # Large reads leave the last quarter of the journal to the small ones.
 _SMALL_BYTES, _LARGE_LIMIT = 256, _abi.JOURNAL_LIMIT * 3 // 4
 _ENTRY_BYTES = 20
+_LONE_SECONDS = 0.5  # for which a lead without company keeps its pages
 # The keys besides those of the reads.
 CALLS_AGAIN, GENERATORS, SAMPLES, SEEDS, NEXT_LOSSES = range(5)
 # These modules read for their caller, and hand the numbers on.
@@ -77,6 +79,7 @@ class Journal:
         self._keys: dict[tuple[str, CodeType, int], int] = {}  # by line
         self._ignored: set[CodeType] = set()
         self.is_in_turn = False
+        self._due_at = 0.0  # see end_turn
 
         # These describe the turn in hand.
         self._number = self._first
@@ -101,8 +104,10 @@ class Journal:
         self._counts.clear()
         self._noted, self._n_bytes, self._answers = {}, 0, None
 
-    def end_turn(self, is_live: bool, leads: bool) -> None:
-        """Only a live worker has made the turn for the first time."""
+    def end_turn(self, is_live: bool, leads: bool,
+                 is_alone: bool = False) -> None:
+        """Only a live worker has made the turn for the first time. One that
+        `is_alone` sends many turns at once, which costs less."""
         if not self.is_in_turn:
             return
         if is_live:
@@ -110,12 +115,14 @@ class Journal:
         self._number, self.is_in_turn = self._number + 1, False
         if not leads:
             self._writer.follow()
-        elif is_live:
+        elif is_live and (not is_alone or self._writer.is_full
+                          or monotonic() > self._due_at):
             self.send()
 
     def send(self) -> None:
         """This worker leads, and the run needs all turns that it has ended."""
         self._writer.send(self._number)
+        self._due_at = monotonic() + _LONE_SECONDS
 
     def refresh(self) -> None:
         """The lead has gone on."""

@@ -95,6 +95,10 @@ class Writer:
             self._unsent.append(page := Page.of(number, tree))
             self.size += page.size
 
+    @property
+    def is_full(self) -> bool:
+        return len(self._unsent) == _MOST_UNSENT
+
     def follow(self) -> None:
         """Another worker leads."""
         self._end = None
@@ -109,10 +113,12 @@ class Writer:
             self._client.write_journal(self._end, b"")
             while self._unsent and self._unsent[0].number <= reader.last:
                 self._unsent.popleft()
+        data = bytearray()
         while self._unsent:
-            number, content = self._unsent.popleft()
-            data = _HEAD.pack(number, len(content), zlib.crc32(content))
-            if self._end + len(data) + len(content) <= _abi.JOURNAL_LIMIT:
-                self._client.write_journal(self._end, data + content)
-                self._end += len(data) + len(content)
-        self.size = self._end
+            number, content = page = self._unsent.popleft()
+            if self._end + len(data) + page.size <= _abi.JOURNAL_LIMIT:
+                data += _HEAD.pack(number, len(content), zlib.crc32(content))
+                data += content
+        if data:
+            self._client.write_journal(self._end, bytes(data))
+        self.size = self._end = self._end + len(data)

@@ -313,6 +313,8 @@ class SkippingRun(TorchRun):
         self.skipping.begin_step(opt)
 
     def _write_place(self) -> Any:
+        if self.group.wants_place:
+            self.values.send_journal()
         return self.skipping.replay.write_place(self.skipping.batch)
 
     def _is_in_whole_pass(self) -> bool:

@@ -109,12 +109,17 @@ class Values:
 
     def end_batch(self) -> None:
         group, is_live = self._group, self._run.membership.is_live
-        self._journal.end_turn(is_live, group.leads)
+        self._journal.end_turn(is_live, group.leads, group.size == 1)
         self._has_followed |= is_live and not group.leads
         self._have_others_skipped |= (is_live and group.size > 1
                                       and self._loop.may_skip())
         if self._have_others_skipped and self._journal.has_reads:
             group.keep_lead()  # they may have read false losses
+
+    def send_journal(self) -> None:
+        """Comes before another worker learns of the lead's place."""
+        if self._run.membership.is_live and self._group.leads:
+            self._journal.send()
 
     def begin_batch(self) -> None:
         loop = self._loop
@@ -192,8 +197,7 @@ class Values:
         group, left = self._group, self._left
         if left:  # the last lines may have failed
             self.end_batch()
-        if self._run.membership.is_live:
-            self._journal.send()
+        self.send_journal()
         saved = left.variables if left else self._save_variables(
             self._loop.accumulates and (self.is_within_step
                                         or self._journal.is_in_turn))

@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import math
+from time import monotonic
 from typing import Any, Callable, Protocol
 
 from .. import _abi
@@ -14,6 +15,10 @@ from .._group.passes import Passes
 from .._membership.metadata import Metadata, read_metrics
 from .._state.replica import Replica
 from .link import LinkWatch
+
+# The only member hears of a stop or a newcomer one step later if it does not
+# wait for the answer. So it does wait after a step of so many seconds.
+_LONG_STEP = 1.0
 
 
 class Cargo(Protocol):
@@ -38,6 +43,7 @@ class AllReduce:
         self._cargo: Cargo | None = None
         self._losses: list[float] = []
         self._link = LinkWatch(group, passes)
+        self._called_at = -math.inf
 
     def add_loss(self, loss: float) -> None:
         """The next step reports the mean of these."""
@@ -91,11 +97,17 @@ class AllReduce:
         self._group.call_ahead(n_batches, settle, **call)
 
     def _collect(self, call: dict[str, Any]) -> Result:
-        result = self._group.call(**call)
+        group, cuts = self._group, self._passes.new
+        before, self._called_at = self._called_at, monotonic()
+        if (self._called_at - before < _LONG_STEP and group.may_answer_itself()
+                and not call["flags"] & _abi.COLLECT_TRIAL):
+            result = group.answer_itself(len(cuts), self._link.check_latency,
+                                         **call)
+        else:
+            result = group.call(**call)
         if result.counts:
             self._metadata.read(result)
-            self._settle(self._passes.new, result)
-            self._link.check_latency(result)
+            self._settle(cuts, result)
         return result
 
     def _settle(self, cuts: list[Cut], result: Result) -> None:

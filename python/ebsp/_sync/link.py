@@ -11,7 +11,7 @@ from .._group.group import Group, Result
 from .._group.passes import Passes
 
 _IDLE_SHARE = 0.25  # of the time, which all-reduces without a step may take
-_LONE_SHARE = 0.1  # of the time, which the only member may wait for the run
+_LONE_SHARE = 0.9  # of a step; with such a round trip the only member waits
 _LONE_CALLS = 50  # are judged together; a policy's trial has fewer
 _LINK_NS = 3e6  # a round trip within one machine is shorter
 
@@ -40,11 +40,9 @@ class LinkWatch:
                              f"on this link: {advice}")
 
     def check_latency(self, result: Result) -> None:
-        """The only member sends nothing but its times, and still waits for
-        each answer. That makes it slower than the script alone."""
-        if self._group.size > 1:
-            self._round_trips.clear()
-            return
+        """The only member reports a step when it has the answer to the last.
+        A longer round trip than a step makes it slower than the script alone.
+        """
         if not self._round_trips:
             self._first_trip_ns = monotonic_ns()
         self._round_trips.append(result.transfer_ns)
