@@ -160,6 +160,16 @@ def test_shares_change_only_between_two_periods():
     assert [cutter.cut(key, 8).count for key in range(5)] == [4, 4, 4, 4, 6]
 
 
+def test_a_window_keeps_its_members_but_heeds_a_bar_and_a_new_limit():
+    solo = (0, 1, 0), (1, 0, 0)
+    assert make_cutter(solo, rank=1).is_able(8, EVEN)
+    assert not make_cutter(((0, 1, 0), (1, 1, 4)), rank=1).is_able(8, EVEN)
+    cutter = make_cutter(rank=1)
+    assert not cutter.is_able(8, solo)
+    cutter.bar({1}, 8)
+    assert not cutter.is_able(8, EVEN)
+
+
 def test_dividing_stops_at_the_announced_mini_batch_and_after_a_resume():
     def find_leasts(state, has_members):
         """A dummy batch has the smallest size."""

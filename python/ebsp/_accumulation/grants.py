@@ -118,7 +118,7 @@ class Grants:
         group.take_grant(advice, waits=False)  # a new limit may have come
         held = [x for x in self._own if x.cut.count]
         self._is_able = group.cutter.is_able(
-            max(cut.n_rows for cut in self._cuts))
+            max(cut.n_rows for cut in self._cuts), self._cuts[0].shares)
         kept = self._choose_kept(held) if self._is_able else held
         self._next.extend(kept)
         self._offered = {x.batch: x for x in held}

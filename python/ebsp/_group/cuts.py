@@ -293,10 +293,14 @@ class Cutter:
         """Whether some member can compute a whole mini-batch of this size."""
         return any(_list_able(self.latest, size))
 
-    def is_able(self, size: int) -> bool:
-        """Whether this worker is one of them."""
-        return any(_list_able(
-            tuple(x for x in self.latest if x[0] == self._rank), size))
+    def is_able(self, size: int, shares: Shares) -> bool:
+        """Whether this worker may do so in a window that was cut by these
+        shares. A bar and a new limit hold at once."""
+        then = {rank: share for rank, share, _ in shares
+                if rank not in self._barred[0]}
+        return any(_list_able(tuple(
+            (rank, then.get(rank, share), most)
+            for rank, share, most in self.latest if rank == self._rank), size))
 
     def can_take(self, size: int, plan: Plan) -> bool:
         return plan.may_cut or self.can_hold(size)
