@@ -30,7 +30,7 @@ extern "C" {
 
 #define EBSP_POLICY_MAGIC     UINT32_C(0x50534245) /* "EBSP", little endian */
 #define EBSP_POLICY_ABI_MAJOR 1
-#define EBSP_POLICY_ABI_MINOR 7
+#define EBSP_POLICY_ABI_MINOR 8
 
 /* True if the struct that p points to is large enough to hold the field. */
 #define EBSP_HAS(p, type, field)                                               \
@@ -174,6 +174,9 @@ struct ebsp_event {
  * the mini-batches, so `batch` of RELEASE had no effect.  Its times leave out
  * how long the worker has waited for them. */
 #define EBSP_SHARE_PLANNED (UINT32_C(1) << 8)
+/* PUSH, since ABI 1.8: the run only estimates its gain, and asks for rounds in
+ * which all but the lead have EBSP_RELEASE_REST.  It leaves these out. */
+#define EBSP_SHARE_WANTS_SOLOS (UINT32_C(1) << 9)
 
 /* ---- actions: what is to be done ---------------------------------------- */
 

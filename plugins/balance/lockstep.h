@@ -95,12 +95,12 @@ struct probe {
 
 /* See solo.c. */
 struct solo {
-    uint32_t n;      /* that were timed */
-    uint32_t worker; /* the lead at that time */
-    uint64_t total;  /* its samples */
-    double ns;       /* the longest time for these */
-    int is_on;       /* the next round is one */
-    int is_awaited;  /* the push of that round */
+    uint32_t n;         /* that were timed */
+    uint32_t worker;    /* the lead at that time */
+    uint64_t total;     /* its samples */
+    double ns;          /* the longest time for these */
+    int is_on;          /* the next round is one */
+    uint32_t n_awaited; /* solos whose pushes have not come yet */
 
     /* These are about the timed rounds before the first, as in a probe. */
     double spent_ns, at_stake_ns;
@@ -198,6 +198,8 @@ int sizes_have_settled(const struct balance *b);
 int rest_choose(struct balance *b);
 /* True if the options, the program and its lead allow a rest now. */
 int rest_is_possible(struct balance *b);
+/* How many times as long the worker takes as the fastest one that is timed. */
+double rest_get_slowness(const struct balance *b, const struct worker *w);
 /* Calls all resting workers back. */
 void rest_recall(struct balance *b);
 
@@ -210,7 +212,7 @@ int solo_choose(struct balance *b);
 int solo_observe(struct balance *b, const struct ebsp_event *e);
 /* True if the worker is to have no samples in the next round. */
 int solo_spares(const struct balance *b, uint32_t worker);
-/* Returns the worker's time for a whole mini-batch, with copies that it would
+/* Returns the worker's time for all shares, with copies that it would
  * save alone.  0: no solo tells it, or the worker has been alone since. */
 double solo_get_time(const struct balance *b, const struct worker *w);
 

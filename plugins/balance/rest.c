@@ -211,6 +211,17 @@ get_rank(const struct balance *b, const struct worker *w)
     return has_flag(w, EBSP_SHARE_LEADS) ? ns : (1 + MARGIN) * ns;
 }
 
+double
+rest_get_slowness(const struct balance *b, const struct worker *w)
+{
+    double fastest = INFINITY;
+
+    EACH_TAKING_PART (v, b)
+        if (v->lockstep.busy.n > 0)
+            fastest = fmin(fastest, get_rank(b, v));
+    return get_rank(b, w) / fastest;
+}
+
 static int
 may_be_alone(const struct balance *b, const struct worker *w, int is_lead_free)
 {
@@ -224,13 +235,11 @@ static struct choice
 leave_fastest_alone(struct balance *b, int is_lead_free)
 {
     struct worker *best = NULL;
-    double fastest = INFINITY;
     struct choice c;
 
     EACH_TAKING_PART (w, b) {
         if (w->lockstep.busy.n == 0) /* it lacks room */
             continue;
-        fastest = fmin(fastest, get_rank(b, w));
         if (may_be_alone(b, w, is_lead_free) &&
             (!best || get_rank(b, w) < get_rank(b, best)))
             best = w;
@@ -238,7 +247,7 @@ leave_fastest_alone(struct balance *b, int is_lead_free)
     if (!best)
         return no_choice;
     c = leave_alone(b, best);
-    c.may_try = !is_faster(fastest, get_rank(b, best));
+    c.may_try = !is_faster(1, rest_get_slowness(b, best));
     return c;
 }
 

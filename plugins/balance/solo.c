@@ -6,25 +6,47 @@
  * A rest would show it, but the others must then catch up.  So if much time is
  * at stake, they get no samples for a single round.  A lead that wins this solo
  * gets a second one before the others have to rest, because its mini-batch may
- * have been a short one. */
+ * have been a short one.
+ *
+ * A run that only estimates its gain asks for solos.  It gets one in every
+ * second round, because two in a row would make the others leave. */
 #include "balance/balance.h"
 
 #include <math.h>
 
 #define MOST_SOLOS     2
 #define LEAST_STAKE_NS 1e8
+/* The time of such a lead alone is no standard for the run. */
+#define TOO_SLOW 1.25
 
-/* It must be known to have room, and the step must consist of one pass. */
+static int
+is_asked(const struct worker *w)
+{
+    return (w->lockstep.flags & EBSP_SHARE_WANTS_SOLOS) != 0;
+}
+
+/* Unasked, the lead must be known to have room, and a window needs no solo. */
+static int
+may_play(const struct balance *b, const struct worker *lead)
+{
+    const struct member *m = &lead->lockstep;
+
+    if (is_asked(lead))
+        return (m->most == 0 || m->most >= b->total) &&
+               rest_get_slowness(b, lead) < TOO_SLOW;
+    return b->lockstep.window == 0 && m->proven >= b->total &&
+           !cost_is_known(&m->alone) && b->lockstep.solo.n_awaited == 0;
+}
+
 static struct worker *
 find_soloist(struct balance *b)
 {
-    if (b->lockstep.window > 0 || b->steps > 1 || !rest_is_possible(b))
+    if (b->steps > 1 || !rest_is_possible(b))
         return NULL;
     for (struct worker *w = b->workers; w < b->workers + b->n_workers; w++)
         if (lockstep_takes_part(w) && (w->lockstep.flags & EBSP_SHARE_LEADS) &&
-            w->lockstep.proven >= b->total && w->lockstep.busy.n > 0 &&
-            w->lockstep.last_share < b->total &&
-            !cost_is_known(&w->lockstep.alone))
+            w->lockstep.busy.n > 0 &&
+            w->lockstep.last_share < lockstep_get_total(b) && may_play(b, w))
             return w;
     return NULL;
 }
@@ -59,12 +81,13 @@ solo_choose(struct balance *b)
     double round_ns = lockstep_get_last_round(b);
     const struct worker *lead = find_soloist(b);
 
-    if (!lead || b->n_present < 2 || round_ns == 0 || s->is_awaited)
+    if (!lead || b->n_present < 2 || (round_ns == 0 && !is_asked(lead)))
         return 0;
-    if (!is_due(b, &lead->lockstep, round_ns))
+    if (!is_asked(lead) && !is_due(b, &lead->lockstep, round_ns))
         return s->n > 0 && is_rest_near(&b->lockstep.by_workers);
     s->worker = (uint32_t)(lead - b->workers);
-    s->is_on = s->is_awaited = 1;
+    s->is_on = 1;
+    s->n_awaited++;
     return 1;
 }
 
@@ -74,12 +97,14 @@ solo_observe(struct balance *b, const struct ebsp_event *e)
 {
     struct solo *s = &b->lockstep.solo;
 
-    if (!s->is_awaited || e->worker != s->worker || e->samples != e->total)
+    if (s->n_awaited == 0 || e->worker != s->worker ||
+        e->samples != e->steps * e->total)
         return 0;
-    s->is_awaited = 0;
+    s->n_awaited--;
     s->n++;
     s->total = e->total;
-    s->ns = fmax(s->ns, (double)(e->compute_ns + e->data_ns));
+    s->ns =
+        fmax(s->ns, (double)(e->compute_ns + e->data_ns) / (double)e->steps);
     return 1;
 }
 
@@ -96,5 +121,5 @@ solo_get_time(const struct balance *b, const struct worker *w)
     int holds = w == &b->workers[s->worker] && s->total == b->total &&
                 !cost_is_known(&w->lockstep.alone);
 
-    return holds ? s->ns : 0;
+    return holds ? s->ns * fmax(b->lockstep.window, 1) : 0;
 }

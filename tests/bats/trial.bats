@@ -16,19 +16,65 @@ tries() {
     [ -z "$(find log saved runs out-*/* tmp/ebsp-trial-* -type f 2>/dev/null)" ]
 }
 
+# gains TIMES: the last trial has printed this figure, which follows from the stated times.
+gains() { stdout_has "the trial has helped: $1 times as fast as worker 0 alone"; }
+
 # bats test_tags=torches
 @test "a loop is ended after its first steps, with the way and the gain" {
-    script_times 0+2 0+4
+    script_times 0+2 0+2
     need_newest_python
     tries 0 -- "$python" "$programs/tried.py" 100 64 1
-    stdout_has "in a trial of 24 steps the workers have shared the rows of calls"
-    stdout_has "the trial has helped: 1."
+    stdout_has "in a trial of 32 steps the workers have shared the rows of calls"
+    gains 2.00
     stdout_has "result: as the script alone"
     [[ $stderr != *"the last lines"* && $output != *proof* ]]
 }
 
+# Alone a mini-batch takes 40 + 128 ms, and half of it takes 40 + 64 ms.
+# bats test_tags=extra
+@test "equal workers get the true gain in each way of sharing" {
+    script_times 40+2 40+2
+    need_newest_python
+    tries 0 -- "$python" "$programs/tried.py" 100 64 1
+    gains 1.62
+    tries 0 -- "$python" "$programs/tried.py" 100 64 2
+    stdout_has "the mini-batches of each step"
+    gains 1.62
+    tries 0 -- "$python" "$programs/tried_trainer.py" 1
+    stdout_has "the samples of each mini-batch"
+    gains 1.62
+    tries 0 -- "$python" "$programs/tried_trainer.py" 2
+    stdout_has "the mini-batches of each step"
+    gains 1.62
+}
+
+# bats test_tags=extra
+@test "so do unequal ones" {
+    need_newest_python
+    script_times 0+2 0+4
+    tries 0 -- "$python" "$programs/tried.py" 100 63 1
+    gains 1.50
+    # The shares stay equal, and take 104 and 108 ms.
+    script_times 40+2 44+2
+    tries 0 -- "$python" "$programs/tried_trainer.py" 1
+    gains 1.56
+    # Each computes one of two mini-batches, in 128 and 160 ms.
+    script_times 0+2 0+2.5
+    tries 0 -- "$python" "$programs/tried.py" 100 64 2
+    gains 1.60
+}
+
+# bats test_tags=extra
+@test "a lead without room for a whole mini-batch is not timed alone" {
+    script_times 0+2 0+2
+    need_newest_python
+    tries 0 --max-batch 0:48 --json -- "$python" "$programs/tried_trainer.py" 1
+    jq_true '.trial | .gain.at_most and all(.per_worker[]; .samples == 32 * 32)' <<<"$output"
+}
+
 # bats test_tags=extra
 @test "it hears why nothing can be shared" {
+    script_times 1+0 1.5+0 # which also hold for the pass of a worker without samples
     need_newest_python
     tries 0 -- "$python" "$programs/tried.py" 100 1 1
     stdout_has "the trial has not helped"

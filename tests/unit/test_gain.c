@@ -167,6 +167,46 @@ test_cut(void)
 }
 
 static void
+make_solos(struct run *r, int n)
+{
+    double seconds = r->seconds;
+
+    r->step.is_solo = true;
+    make_steps(r, n, 128, 0);
+    r->step.is_solo = false;
+    r->seconds = seconds;
+}
+
+static void
+test_solos(void)
+{
+    struct run r = cut(0.04, 0.001);
+
+    r.machine[0] = r.machine[1];
+    make_steps(&r, 10, 64, 64);
+    make_solos(&r, 6);
+    expect(&r, 0, 10 * 0.168, 1e-6, "solos show the time alone, and cost none");
+
+    r = cut(0, 0.001);
+    r.machine[0].sample_s = 0.00102;
+    make_steps(&r, 10, 64, 64);
+    make_solos(&r, 6);
+    expect(&r, 0, 10 * 128 * 0.00102, 1e-6,
+           "they go before a bound that is slightly lower");
+
+    r = cut(0.01, 0.001);
+    for (int epoch = 0; epoch < 10; epoch++) {
+        r.times_all = false;
+        make_steps(&r, 5, 64, 64);
+        make_steps(&r, 20, 37, 91);
+        r.times_all = true;
+        make_steps(&r, 1, 0, 1);
+    }
+    expect(&r, 1, 10 * (25 * 0.138 + 0.011), 0.05,
+           "a last mini-batch of one sample is no step alone");
+}
+
+static void
 test_changes_that_mislead(void)
 {
     struct run r = cut(0, 0.001);
@@ -493,6 +533,7 @@ int
 main(void)
 {
     test_cut();
+    test_solos();
     test_changes_that_mislead();
     test_accumulation();
     test_planned(30, 0, 0, "the fast worker gets the long mini-batches");

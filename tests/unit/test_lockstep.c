@@ -497,6 +497,38 @@ a_solo_shows_the_time_alone(const char *spec)
        "where they gain, one solo is all that it costs to know that");
 }
 
+/* Returns how many solos are ordered in 20 further steps. */
+static unsigned
+count_asked_solos(const char *spec, struct world s)
+{
+    unsigned n = 0;
+
+    begin(&s, spec);
+    play(&s, 12);
+    s.flags = EBSP_SHARE_WANTS_SOLOS;
+    for (int i = 0; i < 20; i++) {
+        play(&s, 1);
+        n += s.seat[1].how.rest;
+    }
+    end(&s);
+    return s.n_rests == 0 ? n : 1000;
+}
+
+static void
+a_trial_gets_solos(const char *spec)
+{
+    struct world s = {.device = {{.each = 1}, {.each = 1}}};
+
+    ok(count_asked_solos(spec, s) == 10, "%s: a trial gets solos", spec);
+    s.window = 4;
+    s.tells = true;
+    is_int(count_asked_solos(spec, s), 10, "also in planned windows");
+    s = (struct world){.device = {{.each = 1, .most = 100}, {.each = 1}}};
+    is_int(count_asked_solos(spec, s), 0, "but none if the lead lacks room");
+    s.device[0] = (struct device){.each = 2};
+    is_int(count_asked_solos(spec, s), 0, "nor if it is slow");
+}
+
 /* Small changes of the shares may reveal the fixed time of one worker only. */
 static void
 the_slower_worker_never_takes_over(void)
@@ -626,6 +658,8 @@ main(void)
     probes_cost_little();
     a_solo_shows_the_time_alone("balance");
     a_solo_shows_the_time_alone("auto");
+    a_trial_gets_solos("balance");
+    a_trial_gets_solos("auto");
     a_certain_saving_puts_off_no_trial();
     the_slower_worker_never_takes_over();
     a_trial_may_fail();

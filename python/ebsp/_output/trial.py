@@ -9,7 +9,8 @@ from .._error import exit_now
 from .._group.events import Epoch, Listener
 from .._lockstep.run import LockstepRun
 
-_STEPS = 24  # twice GAIN_TRIAL_WARM_UP of src/core/rundir/gain.h
+# After GAIN_TRIAL_WARM_UP of src/core/rundir/gain.h, every second is a solo.
+_STEPS = 32
 
 
 class Trial(Listener):

@@ -53,6 +53,7 @@ class Account:
         # These describe the mini-batch in hand.
         self._n_rows, self._saved, self._is_able = 0, 0.0, False
         self._least = 1  # rows in a part of its first split call
+        self._is_solo = False  # this worker leads, and no other has a share
 
         # The times of forward passes, as this worker would need them alone.
         self._whole_ns = self._split_ns = 0.0
@@ -64,8 +65,12 @@ class Account:
     # ---- calls ----
 
     def begin_batch(self) -> None:
-        n = self._n_in_company
-        self._weight = 1 if n <= _TOLD_AT else 0 if n & (n - 1) else n
+        """A solo shows the lead's speed, but not which calls can be split."""
+        group, n = self._group, self._n_in_company
+        self._is_solo = group.size > 1 and [group.rank] == [
+            rank for rank, share, _ in group.cutter.latest if share]
+        self._weight = (0 if self._is_solo else 1 if n <= _TOLD_AT
+                        else 0 if n & (n - 1) else n)
 
     def _read_clock(self) -> int:
         if self._weight:
@@ -121,7 +126,7 @@ class Account:
             size = self._n_rows
         parts = (divide(group, size, self._least) if is_split
                  else {group.lead: range(size)})
-        if group.size > 1 and not (is_split or self.is_idle):
+        if group.size > 1 and not (is_split or self.is_idle or self._is_solo):
             self._run.stopwatch.spoil()
         count = len(parts.get(group.rank, ()))
         group.cutter.pass_over(batch + 1, count > 0)

@@ -199,7 +199,8 @@ print_times(FILE *to, const struct check *c, const struct benefit *b)
     fprintf(to, "%s\n", b->gain.line[1]);
     if (json_get_number(c->trial.root, "updates") > GAIN_TRIAL_WARM_UP)
         fprintf(to,
-                "these figures leave out the start and the first %d steps\n",
+                "these figures leave out the start, the first %d steps, and "
+                "any that time one worker alone\n",
                 GAIN_TRIAL_WARM_UP);
     else
         fputs("the first epoch is too short for a forecast: these figures are "

@@ -172,6 +172,7 @@ const struct event_flag event_share_flags[] = {
     {"trial", EBSP_SHARE_TRIAL},
     {"unsettled", EBSP_SHARE_UNSETTLED},
     {"planned", EBSP_SHARE_PLANNED},
+    {"wants_solos", EBSP_SHARE_WANTS_SOLOS},
     {NULL, 0},
 };
 

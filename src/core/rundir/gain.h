@@ -35,7 +35,7 @@ struct gain {
 #define GAIN_NOTABLE 1.05
 
 /* The estimate of a longer trial leaves out so many steps, in which the run
- * makes its tests and finds the shares. */
+ * makes its tests and finds the shares.  Then it asks the policy for solos. */
 #define GAIN_TRIAL_WARM_UP 12
 
 /* Writes an event, and returns a new object, with the same keys. */

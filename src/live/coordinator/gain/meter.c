@@ -14,7 +14,7 @@
 /* Workers are alike if their speeds in the run differ by at most this share. */
 #define ALIKE 0.05
 /* So many steps without the others show a worker's time alone. */
-#define ENOUGH_LONE 8
+#define ENOUGH_LONE 4
 
 struct gain_worker {
     struct alone cut;          /* a size is the samples of a pass */
@@ -92,11 +92,6 @@ time_passes(struct gain_worker *w, const struct gain_step *s,
         w->samples += (double)s->samples;
         w->own_samples += p->work > 0 ? p->work * total : own;
     }
-    if (p->samples == s->samples)
-        alone_sums_add(&w->lone, &(struct alone_step){.size = own,
-                                                      .whole = own,
-                                                      .seconds = p->train_s,
-                                                      .is_timed = p->is_timed});
     if (!s->is_whole) {
         alone_add(&w->cut, &x);
         return;
@@ -114,11 +109,28 @@ time_passes(struct gain_worker *w, const struct gain_step *s,
         alone_add(&w->whole, &x);
 }
 
+/* The short last mini-batch of an epoch may have only one member, too, but its
+ * time is mostly fixed. */
+static void
+time_lone_step(struct gain_worker *w, const struct gain_step *s,
+               const struct gain_part *p)
+{
+    double own = (double)p->samples;
+
+    if (p->samples == s->samples && 2 * s->samples > s->total && p->train_s > 0)
+        alone_sums_add(&w->lone, &(struct alone_step){.size = own,
+                                                      .whole = own,
+                                                      .seconds = p->train_s,
+                                                      .is_timed = p->is_timed});
+}
+
 void
 gain_meter_begin(struct gain_meter *m, const struct gain_step *s)
 {
     m->step = *s;
     m->step.least = s->least > 0 ? s->least : 1;
+    if (s->is_solo)
+        return;
     m->seconds += s->seconds;
     m->samples += (double)s->samples;
 }
@@ -132,6 +144,9 @@ gain_meter_add(struct gain_meter *m, const struct gain_part *p)
 
     if (!w)
         return -1;
+    time_lone_step(w, &m->step, p);
+    if (m->step.is_solo)
+        return 0;
     m->present_s += p->train_s + p->away_s + idle_s;
     m->lost_s[GAIN_WAITING] += wait_s;
     m->lost_s[GAIN_EXCHANGE] += idle_s - wait_s;
@@ -210,6 +225,7 @@ struct pace {
     double once_s;   /* for its warm-up and pauses */
     double fixed_s;  /* of its shared_s */
     double speed;    /* in the run, as samples in a second */
+    bool is_seen;    /* in steps without the others */
     bool is_bound;
 };
 
@@ -249,7 +265,15 @@ get_pace(const struct gain_worker *w)
                        w->planned.passes.warm_up_s),
         .fixed_s = w->shared_s * t.fixed_s / t.own_s,
         .speed = w->own_samples / t.own_s,
+        .is_seen = is_seen,
         .is_bound = t.is_bound && !is_seen};
+}
+
+/* A time that was seen goes before a scaled one that is about as short. */
+static double
+get_rank(const struct pace *p)
+{
+    return p->is_seen ? p->sample_s : (1 + ALIKE) * p->sample_s;
 }
 
 /* Among workers that are alike, the one that seems fastest is the one whose
@@ -264,6 +288,7 @@ average_alike(const struct gain_meter *m, const struct pace *best)
         struct pace p = get_pace(m->worker[i]);
 
         if (p.sample_s > 0 && p.is_bound == best->is_bound &&
+            p.is_seen == best->is_seen &&
             fabs(p.speed - best->speed) <= ALIKE * best->speed) {
             sum += p.sample_s;
             n++;
@@ -287,7 +312,7 @@ gain_meter_estimate(const struct gain_meter *m)
             continue;
         work += m->worker[i]->away_s / p.sample_s;
         fixed_s += p.fixed_s;
-        if (best.sample_s == 0 || p.sample_s < best.sample_s) {
+        if (best.sample_s == 0 || get_rank(&p) < get_rank(&best)) {
             best = p;
             g.rank = i;
         }

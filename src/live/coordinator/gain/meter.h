@@ -18,6 +18,7 @@ struct gain_step {
     uint32_t least;   /* samples of a pass of a member that has none */
     bool is_whole;    /* the mini-batches were assigned, not cut */
     double work;      /* of all members; 0: the window was not planned */
+    bool is_solo;     /* it only times one member, and is no part of the gain */
 };
 
 /* A member's part of a step.  The time that is not named here has gone into the

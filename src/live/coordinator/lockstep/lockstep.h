@@ -164,6 +164,7 @@ struct run_lockstep {
     struct {
         struct gain_meter meter;
         uint64_t n_steps;           /* that it has seen in a trial */
+        uint32_t n_due_solos;       /* ordered there, but not yet computed */
         int64_t step_ns, logged_ns; /* the last step and estimate; 0: none */
     } gain;
     uint32_t avoided;       /* EBSP_RESULT_NO_* */

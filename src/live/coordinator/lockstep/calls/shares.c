@@ -53,6 +53,7 @@ get_flags(const struct worker_slot *w)
            (is_whole(w) ? EBSP_SHARE_WHOLE : 0) |
            (is_planned(w) ? EBSP_SHARE_PLANNED : 0) |
            (lockstep_may_take_lead(w) ? EBSP_SHARE_MAY_LEAD : 0) |
+           (lockstep_wants_solos(w->coordinator) ? EBSP_SHARE_WANTS_SOLOS : 0) |
            (l->keeps_members ? EBSP_SHARE_STAYS : 0) |
            (trials_is_claimed(&l->trials, TRIAL_OF_LINKS) ? EBSP_SHARE_UNSETTLED
                                                           : 0) |

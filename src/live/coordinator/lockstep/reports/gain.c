@@ -112,6 +112,34 @@ note_pass(struct worker_slot *w, double train_s)
         *least_s = train_s;
 }
 
+bool
+lockstep_wants_solos(const struct coordinator *co)
+{
+    return co->lockstep->gain.n_steps > GAIN_TRIAL_WARM_UP;
+}
+
+/* A loader that reads ahead brings a solo some steps after its releases.  A
+ * step that cannot be shared looks the same, but has had no such releases. */
+static bool
+take_solo(struct coordinator *co, const struct gain_step *step)
+{
+    uint32_t *n_due = &co->lockstep->gain.n_due_solos;
+    uint32_t n_others = 0, n_spared = 0;
+
+    EACH_MEMBER (w, co) {
+        n_others += w->rank != co->lead;
+        n_spared += w->rank != co->lead && w->lockstep->rests;
+    }
+    if (!lockstep_wants_solos(co) || n_others == 0 || step->samples == 0)
+        return false;
+    *n_due += n_spared == n_others;
+    if (*n_due == 0 ||
+        co->slot[co->lead].lockstep->call.samples < step->samples)
+        return false;
+    --*n_due;
+    return true;
+}
+
 static void
 count_step(struct coordinator *co, int64_t now_ns)
 {
@@ -122,6 +150,7 @@ count_step(struct coordinator *co, int64_t now_ns)
     if (co->c.job->program.is_trial && step.samples > 0 &&
         l->gain.n_steps++ == GAIN_TRIAL_WARM_UP)
         gain_meter_restart(&l->gain.meter);
+    step.is_solo = take_solo(co, &step);
     script_step(co, &step);
     gain_meter_begin(&l->gain.meter, &step);
     for (struct worker_slot *w = co->slot; w < co->slot + co->n_slots; w++) {
@@ -172,7 +201,9 @@ lockstep_count_gain(struct coordinator *co)
 
     EACH_MEMBER (w, co)
         lockstep_count_wait(w, now_ns - w->lockstep->routes.moving_ns);
-    if (kind != EBSP_COLLECT_STEP && kind != EBSP_COLLECT_END)
+    /* The end of a trial is not the script's, and says nothing about a run. */
+    if (kind != EBSP_COLLECT_STEP &&
+        (kind != EBSP_COLLECT_END || co->c.job->program.is_trial))
         return;
     count_step(co, now_ns);
     if (now_ns - co->lockstep->gain.logged_ns >= LOG_EVERY_NS)

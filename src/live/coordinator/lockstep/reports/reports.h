@@ -43,6 +43,8 @@ void lockstep_add_need(const struct coordinator *co, struct memory_need *n);
 /* gain.c */
 /* The worker has waited from its call until then. */
 void lockstep_count_wait(struct worker_slot *w, int64_t until_ns);
+/* True once the trial of "ebsp check" has warmed up. */
+bool lockstep_wants_solos(const struct coordinator *co);
 /* Counts the times of a call that all members have made. */
 void lockstep_count_gain(struct coordinator *co);
 /* Is called often.  The time of an outage is no part of a member's time. */
