@@ -239,6 +239,24 @@ lockstep_get_last_round(const struct balance *b)
     return ns > 0 ? planned_normalize(b, ns) + machines_get_last_waste(b) : 0;
 }
 
+/* At best the worker alone needs no longer than it computes for its share. */
+void
+stake_count(struct stake *s, const struct member *m, double share,
+            double round_ns)
+{
+    struct cost_line busy = cost_get(&m->busy);
+
+    s->n++;
+    s->spent_ns += round_ns;
+    s->ns += round_ns - fdim(cost_time(&busy, share), HIDDEN_NS);
+}
+
+int
+stake_is_high(const struct stake *s, double least_ns)
+{
+    return s->ns >= fmax(least_ns, SLACK * s->spent_ns);
+}
+
 /* ---- limits -------------------------------------------------------------- */
 
 uint64_t

@@ -74,6 +74,12 @@ struct wasted_time {
     double least_ns;
 };
 
+/* Timed rounds, and the most of their time that one worker alone could save. */
+struct stake {
+    uint64_t n;
+    double spent_ns, ns;
+};
+
 /* The latest probe; see probe.c. */
 struct probe {
     uint32_t n;          /* that have begun */
@@ -86,11 +92,7 @@ struct probe {
     uint32_t n_fast;     /* its rounds that had such a time */
     uint32_t n_unjudged; /* its rounds that may still be timed */
     int wants_trial;     /* until a worker is sent to rest */
-
-    /* These are about the timed rounds since it has ended. */
-    uint64_t n_counted;
-    double spent_ns;
-    double at_stake_ns; /* the most of that which one worker alone could save */
+    struct stake stake;  /* since it has ended */
 };
 
 /* See solo.c. */
@@ -101,9 +103,7 @@ struct solo {
     double ns;          /* the longest time for these */
     int is_on;          /* the next round is one */
     uint32_t n_awaited; /* solos whose pushes have not come yet */
-
-    /* These are about the timed rounds before the first, as in a probe. */
-    double spent_ns, at_stake_ns;
+    struct stake stake; /* before the first */
 };
 
 struct lockstep {
@@ -166,6 +166,11 @@ void lockstep_observe(struct balance *b, const struct ebsp_event *e);
 void lockstep_choose(struct balance *b);
 /* The time of its slowest share with the exchange; 0: it was not timed. */
 double lockstep_get_last_round(const struct balance *b);
+/* Counts a round in which the worker has had this share. */
+void stake_count(struct stake *s, const struct member *m, double share,
+                 double round_ns);
+/* True if at least so much time is at stake, and SLACK of all. */
+int stake_is_high(const struct stake *s, double least_ns);
 /* The times of all workers no longer hold. */
 void lockstep_forget_times(struct balance *b);
 

@@ -33,21 +33,14 @@ find_largest(const struct balance *b, uint32_t n)
     return largest;
 }
 
-/* At best the worker alone needs no longer than it computes for its share. */
 static void
 count_round(struct balance *b, const struct part *largest, double round_ns)
 {
-    struct probe *probe = &b->lockstep.probe;
-    struct cost_line busy =
-        cost_get(&b->workers[largest->worker].lockstep.busy);
-    double best_ns = fmax(cost_time(&busy, largest->order) - HIDDEN_NS, 0);
+    double usual_ns =
+        cost_time(&largest->cost, largest->order) + machines_get_usual_waste(b);
 
-    round_ns =
-        fmin(round_ns, PAUSE * (cost_time(&largest->cost, largest->order) +
-                                machines_get_usual_waste(b)));
-    probe->n_counted++;
-    probe->spent_ns += round_ns;
-    probe->at_stake_ns += round_ns - best_ns;
+    stake_count(&b->lockstep.probe.stake, &b->workers[largest->worker].lockstep,
+                largest->order, fmin(round_ns, PAUSE * usual_ns));
 }
 
 /* A program that has compiled its first size will compile the probe's, too. */
@@ -78,8 +71,8 @@ is_due(const struct balance *b, const struct part *largest)
     double n = fmax(probe->n, seems_proportional);
 
     return !cost_is_known(&m->alone) && b->lockstep.solo.n == 0 &&
-           probe->at_stake_ns >= fmax(NOISY_NS, SLACK * probe->spent_ns) &&
-           CURIOSITY * probe->spent_ns >=
+           stake_is_high(&probe->stake, NOISY_NS) &&
+           CURIOSITY * probe->stake.spent_ns >=
                pow(BACK_OFF, n) * get_price(&b->lockstep, largest);
 }
 
@@ -122,18 +115,18 @@ begin(struct balance *b, uint32_t n, const struct part *largest)
     double moved = b->workers[largest->worker].order - largest->order;
     double missing = fmax((double)b->total - largest->order, moved);
     double own_ns = cost_time(&largest->cost, largest->order);
-    double at_stake_ns = probe->at_stake_ns / (double)probe->n_counted +
+    double at_stake_ns = probe->stake.ns / (double)probe->stake.n +
                          fdim(HIDDEN_PART * own_ns, HIDDEN_NS);
 
-    *probe =
-        (struct probe){.n = probe->n + 1,
-                       .worker = largest->worker,
-                       .share = largest->order,
-                       .n_workers = n,
-                       .n_unjudged = PROBE_ROUNDS,
-                       .usual_ns = probe->spent_ns / (double)probe->n_counted,
-                       .last_round = b->lockstep.n_rounds + PROBE_ROUNDS,
-                       .even_ns = own_ns + at_stake_ns * moved / missing};
+    *probe = (struct probe){.n = probe->n + 1,
+                            .worker = largest->worker,
+                            .share = largest->order,
+                            .n_workers = n,
+                            .n_unjudged = PROBE_ROUNDS,
+                            .usual_ns =
+                                probe->stake.spent_ns / (double)probe->stake.n,
+                            .last_round = b->lockstep.n_rounds + PROBE_ROUNDS,
+                            .even_ns = own_ns + at_stake_ns * moved / missing};
 }
 
 /* A majority of the probe's rounds decides.  They may come late, because a

@@ -51,20 +51,16 @@ find_soloist(struct balance *b)
     return NULL;
 }
 
-/* At best the lead alone needs no longer than it computes for its share. */
 static int
 is_due(struct balance *b, const struct member *lead, double round_ns)
 {
     struct solo *s = &b->lockstep.solo;
-    struct cost_line busy = cost_get(&lead->busy);
 
     if (s->n > 0)
         return s->n < MOST_SOLOS && b->lockstep.possible.n > 0;
-    s->spent_ns += round_ns;
-    s->at_stake_ns +=
-        round_ns - fdim(cost_time(&busy, (double)lead->last_share), HIDDEN_NS);
+    stake_count(&s->stake, lead, (double)lead->last_share, round_ns);
     return b->lockstep.possible.n > 0 ||
-           s->at_stake_ns >= fmax(LEAST_STAKE_NS, SLACK * s->spent_ns);
+           stake_is_high(&s->stake, LEAST_STAKE_NS);
 }
 
 /* New shares would put it off, because their first steps are not timed. */
