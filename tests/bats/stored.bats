@@ -40,12 +40,13 @@ is_followed() {
         '.actions == 0 and .updates == $n and (.alone | test("was not asked"))' <<<"$output"
 }
 
-# If this fails after a change of a policy, raise the version of that policy, and add
-# its runs to those that are followed.
+# If this fails after a change of a policy, raise the version of that policy, add
+# its runs to those that are followed, and store new ones with tests/stored/make.
 @test "runs of every policy replay with every action as recorded" {
     local run
     unpack_versions
-    for run in ?/runs/* 2/loops/*/; do
+    unpack balance-1.14
+    for run in ?/runs/* 2/loops/*/ {runs,loops,trials}/*; do
         echo "$run"
         if [[ $run == @(1/runs/@(elasticbsp|stopped)|2/runs/@(auto|balance|version)|2/loops/@(accumulated|split)/) ]]; then
             is_followed "$run"
