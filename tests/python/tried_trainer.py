@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""tried_trainer.py WINDOW: an unchanged Trainer with 100 mini-batches of 64."""
+"""tried_trainer.py WINDOW: an unchanged Trainer, with 100 mini-batches."""
 import sys
 
 import torch
