@@ -50,6 +50,24 @@ loses() {
         closure lbfgs
 }
 
+@test "a usual step needs three round trips: for outputs, their gradients and the sum" {
+    need_newest_python
+    script_shares 1:1
+    expect 0 run -r run -n 2 -p "$restless" -- "$python" "$programs/round_trips.py"
+    stdout_has 'answers: 3'
+}
+
+@test "a worker that is alone makes its step before the run has answered" {
+    need_newest_python
+    hold 9
+    bg log ebsp run -r run -n 1 -- "$python" "$programs/round_trips.py"
+    while_running grep -q 'made step 9' log
+    run ! grep 'made step 10' log
+    release
+    finish "${pids[-1]}"
+    json_true run/summary.json '.updates == 24 and .verdict.result == "same"'
+}
+
 # bats test_tags=heavy,torches
 @test "a call that fails its test is left to its children" {
     splits 2 running_scale centred returns_loss padded_in_model noisy with_iterator hooked \

@@ -69,6 +69,10 @@ class Task(NamedTuple):
     def n_rows(self) -> int:
         return sum(map(len, self.parts.values()))
 
+    @property
+    def is_divided(self) -> bool:
+        return sum(map(bool, self.parts.values())) > 1
+
     def get_rows(self, rank: int) -> range:
         """A member without rows computes some that do not count. It needs the
         form of the output, and has to answer the calls of BatchNorm."""
@@ -143,12 +147,12 @@ class Call:
     # ---- the forward pass ----
 
     def make(self, given: Sequence[Tensor] | None,
-             sketch: Callable[[], list[Tensor]]) -> tuple[Any] | None:
+             sketch: Callable[[], list[Tensor]] | None) -> tuple[Any] | None:
         """`given` has the lead's rows for this member, if its own ones differ.
-        `sketch` describes the tensors that are not compared yet. Returns the
-        output, or None if the script has to make the call."""
+        `sketch` describes the tensors, unless they are compared already.
+        Returns the output, or None if the script has to make the call."""
         try:
-            return (self._share(given, sketch),)
+            return (self._share(given, sketch or list),)
         except Failure as failure:
             if self._has_norm:
                 self._group.note_other_statistics()

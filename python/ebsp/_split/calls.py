@@ -2,27 +2,28 @@
 """Decides which calls of modules are split, and makes the members agree.
 
 The lead tests each kind of call. It repeats the test now and then, and when
-the script has changed a setting of the call. It tells the plan before each
-call that is split. A call that stays whole needs no message until its next
-test, and the calls of its children are tried in its place.
+the script has changed a setting of the call. A call that stays whole needs no
+message until its next test, and the calls of its children are tried in its
+place.
 
 A call counts only if the members had the same arguments and weights in it.
-They compare these before the first calls of a kind, and can then still get
-the lead's rows. That waits for their devices, so once they have agreed a few
-times they compare them with the outputs instead.
+Before the first calls of a kind the lead tells its plan, and all compare these
+tensors, so that they can still get the lead's rows. That waits for their
+devices. So once they have agreed a few times they keep the plan, begin without
+a message, and compare the tensors with the outputs.
 """
 from __future__ import annotations
 
 import contextlib
-import math
 import os
 import sys
 import traceback
 import weakref
+from collections import Counter
 from dataclasses import dataclass, field
 from functools import partial
 from time import monotonic, monotonic_ns
-from typing import Any, Callable, Hashable, Iterator, Sequence
+from typing import Any, Callable, Hashable, Iterator, NamedTuple, Sequence
 
 import torch
 from torch import Tensor
@@ -74,13 +75,19 @@ class _Kind:
     settings: set[int] = field(default_factory=set)  # that have passed
     veto: Plan | None = None  # which no later test changes
     trace: int = 0  # of the last test, if that has passed; see Snapshot.trace
-    n_agreed: float = 0  # calls in which all members had the same tensors
+    n_agreed: int = 0  # calls in which all members had the same tensors
+    is_distrusted: bool = False
+
+    @property
+    def is_trusted(self) -> bool:
+        return (self.n_agreed >= _TRUSTED and not self.is_distrusted
+                and torch.is_grad_enabled())
 
     def keep_whole(self, plan: Plan) -> None:
         self.veto, self.n_left = plan, 0
 
     def distrust(self) -> None:
-        self.n_agreed = -math.inf
+        self.is_distrusted = True
 
     def meet(self, settings: int) -> None:
         """No call is split under settings that have not passed a test."""
@@ -89,6 +96,12 @@ class _Kind:
                 self.keep_whole(Plan("it gets numbers that change"))
             self.settings.add(settings)
             self.n_left, self.was_split = -1, False
+
+
+class _Agreed(NamedTuple):
+    task: Task
+    is_compared: bool = False  # the members' tensors are, before the call
+    given: Sequence[Tensor] | None = None  # see Call.make
 
 
 class Calls:
@@ -113,7 +126,8 @@ class Calls:
         self._is_testing = False
         self._longest = 0.0  # seconds of any call that was tested
         self._n_changes = -1  # of the members, when the link was measured
-        self._batch = self._n_split = 0
+        self._batch = 0
+        self._counts: Counter[int] = Counter()  # of its calls, by their codes
         self._credit = 0.0  # seconds that splits have saved evaluations lately
         self._began = 0.0  # the call in hand, once its arguments were ready
         self.splits_evaluations = True
@@ -129,7 +143,8 @@ class Calls:
         return self.run.batch_norm.calls.can_call()
 
     def begin_batch(self, batch: int, is_on: bool) -> None:
-        self._batch, self._n_split, self._only_evaluates = batch, 0, False
+        self._batch, self._only_evaluates = batch, False
+        self._counts.clear()
         self.channel.begin_batch()
         self.account.begin_batch()
         self._switch(is_on)
@@ -150,8 +165,7 @@ class Calls:
             self._n_changes = group.n_changes
             for kinds in self._kinds.values():
                 for kind in kinds.values():
-                    kind.n_left = 0
-                    kind.n_agreed = min(kind.n_agreed, 0)
+                    kind.n_left = kind.n_agreed = 0
 
     def check_pass(self) -> None:
         """A backward pass begins."""
@@ -233,13 +247,14 @@ class Calls:
 
         if self._group.leads:
             kind.meet(read_settings(module, arguments))
+        keeps_plan = kind.n_left >= 0 and kind.is_trusted
         if kind.n_left < 0:
             self.run.stopwatch.spoil()
             if self._group.leads:
                 began_ns = monotonic_ns()
                 self._renew(kind, module, arguments, compute)
                 self.run.meetings.spend(monotonic_ns() - began_ns)
-        output = self._split(kind, module, arguments, compute)
+        output = self._split(kind, module, arguments, compute, keeps_plan)
         if self._group.leads and self._is_evaluating():
             self._count_evaluation(kind.seconds if output else 0)
         return output, kind.plan.is_final or not kind.plan.reason
@@ -323,17 +338,43 @@ class Calls:
     # ---- the members agree ----
 
     def _split(self, kind: _Kind, module: Module, arguments: Form,
-               compute: _Compute) -> tuple[Any] | None:
-        group, tensors = self._group, arguments.tensors
+               compute: _Compute, keeps_plan: bool) -> tuple[Any] | None:
+        """If only some members keep the plan, they do not meet the others.
+        The call then stays whole, and they begin to agree anew."""
         parameters: list[Tensor] = list(module.parameters())
-        sketch = partial(self._sketch, module, parameters, tensors)
-        own: dict[str, Any] = {}
-        if not (group.leads and kind.plan.reason):
-            own["form"] = _digest_form(parameters, arguments)
-            if kind.n_agreed < _TRUSTED or not torch.is_grad_enabled():
-                own["sketches"] = sketches.read(sketch())
+        sketch = partial(self._sketch, module, parameters, arguments.tensors)
+        form = _digest_form(parameters, arguments)
+        self._counts[kind.code] += 1
+        agreed = (_Agreed(self._make_task(kind, arguments.tensors, form))
+                  if keeps_plan else
+                  self._agree(kind, module, arguments.tensors, form, sketch))
+        if not agreed or not agreed.task.parts:
+            kind.n_agreed = 0
+            return None
+        self.account.note_able()
+        if not agreed.task.is_divided:
+            return None
+        call, began_ns = Call(self, module, parameters, arguments, compute,
+                              agreed.task, kind), self._group.read_clock()
+        output = call.make(agreed.given, None if agreed.is_compared
+                           else sketch)
+        if output and call.is_joined:
+            self._count(kind, call, self._group.read_clock() - began_ns)
+        else:
+            kind.n_agreed = 0
+        return output
+
+    def _agree(self, kind: _Kind, module: Module, tensors: list[Tensor],
+               form: int, sketch: Callable[[], list[Tensor]]
+               ) -> _Agreed | None:
+        group = self._group
+        own: dict[str, Any] = {"form": form}
+        if not (kind.is_trusted or group.leads and kind.plan.reason):
+            own["sketches"] = sketches.read(sketch())
         if group.leads:
-            own["order"] = self._write_order(kind, tensors)
+            number, _, parts = self._make_task(kind, tensors, form)
+            own["order"] = [kind.plan, kind.n_left, number, {
+                rank: [x.start, x.stop] for rank, x in parts.items()}]
             own["pays"] = self._credit > -_MOST_DEBT
         self._began = monotonic()
         told = self.channel.exchange(Stage.INPUTS, kind.code, own)
@@ -350,23 +391,12 @@ class Calls:
         if kind.plan.reason:  # this member may lead when the run explains it
             self.account.note_obstacle(0, type(module).__name__,
                                        kind.plan.reason)
-        if kind.plan.reason or not self._agrees(module, task, told):
+        if kind.plan.reason or not self._have_same_form(module, task, told):
             return None
-        is_late = not all("sketches" in x for x in told.values())
-        is_ready, given = (True, None) if is_late else self._compare(
-            kind, module, task, tensors,
-            {rank: x["sketches"] for rank, x in told.items()})
-        if not is_ready:
-            return None
-        self.account.note_able()
-        if sum(map(bool, task.parts.values())) < 2:
-            return None
-        call, began_ns = Call(self, module, parameters, arguments, compute,
-                              task, kind), group.read_clock()
-        output = call.make(given, sketch if is_late else list)
-        if output and call.is_joined:
-            self._count(kind, call, group.read_clock() - began_ns)
-        return output
+        if not all("sketches" in x for x in told.values()):
+            return _Agreed(task)
+        return self._compare(kind, module, task, tensors,
+                             {rank: x["sketches"] for rank, x in told.items()})
 
     def _sketch(self, module: Module, parameters: list[Tensor],
                 tensors: list[Tensor]) -> list[Tensor]:
@@ -387,19 +417,21 @@ class Calls:
             return plan
         return plan._replace(least=max(plan.least, self.run.tensors.least))
 
-    def _write_order(self, kind: _Kind, tensors: list[Tensor]) -> Any:
-        plan, self._n_split = kind.plan, self._n_split + 1
+    def _make_task(self, kind: _Kind, tensors: list[Tensor],
+                   form: int) -> Task:
+        """Members meet only under the same number, so that stands for all in
+        which they have to agree."""
+        plan = self._widen(kind.plan)
         n_rows = count_rows(tensors, plan.inputs)
-        parts = (divide(self._group, n_rows, self._widen(plan).least)
-                 if n_rows else {})
+        parts = divide(self._group, n_rows, plan.least) if n_rows else {}
         if sum(map(len, parts.values())) < n_rows:  # there is no room for all
             parts = {}
-        return [plan, kind.n_left,
-                digest([self._seed(), self._batch, self._n_split]) >> 1,
-                {rank: [x.start, x.stop] for rank, x in parts.items()}]
+        return Task(digest([self._seed(), self._batch, kind.code,
+                            self._counts[kind.code], form,
+                            list(map(len, parts.values()))]) >> 1, plan, parts)
 
-    def _agrees(self, module: Module, task: Task,
-                told: dict[int, Any]) -> bool:
+    def _have_same_form(self, module: Module, task: Task,
+                        told: dict[int, Any]) -> bool:
         """Every member has the same notes, and so comes to the same answer."""
         of_lead, name = told[self._group.lead], type(module).__name__
         if told.keys() != task.parts.keys():
@@ -412,9 +444,8 @@ class Calls:
 
     def _compare(self, kind: _Kind, module: Module, task: Task,
                  tensors: list[Tensor],
-                 told: dict[int, list[sketches.Sketch]]) -> tuple[bool, Any]:
-        """Returns what `_get_rows` does. The sketches of the arguments come
-        before those of the weights."""
+                 told: dict[int, list[sketches.Sketch]]) -> _Agreed | None:
+        """The sketches of the arguments come before those of the weights."""
         def list_odd(which: slice) -> list[int]:
             return [rank for rank, x in told.items() if not sketches.are_close(
                 x[which], told[self._group.lead][which])]
@@ -424,11 +455,10 @@ class Calls:
             kind.distrust()
         if list_odd(slice(len(tensors), None)):
             self._note_other_weights(module)
-            return False, None
-        if sum(map(bool, task.parts.values())) < 2:
-            return True, None
-        return self._get_rows(module, task, tensors,
-                              list_odd(slice(len(tensors))))
+            return None
+        if task.is_divided and (others := list_odd(slice(len(tensors)))):
+            return self._get_rows(module, task, tensors, others)
+        return _Agreed(task, is_compared=True)
 
     def _note_other_weights(self, module: Module) -> None:
         """No all-reduce completes the gradients of such parameters."""
@@ -443,12 +473,9 @@ class Calls:
                               can_check=False)
 
     def _get_rows(self, module: Module, task: Task, tensors: list[Tensor],
-                  others: list[int]) -> tuple[bool, Any]:
+                  others: list[int]) -> _Agreed | None:
         """The `others` have other arguments than the lead, and get its rows if
-        that pays. Returns whether all have their rows now, and the own ones if
-        they have come from the lead."""
-        if not others:
-            return True, None
+        that pays."""
         group = self._group
         rows = {rank: [take(x.detach(), axis, task.get_rows(rank))
                        for x, axis in zip(tensors, task.plan.inputs)]
@@ -460,7 +487,7 @@ class Calls:
         told = self.channel.exchange(Stage.ROWS, task.number,
                                      rows if pays else None)
         found = told.keys() == task.parts.keys() and told[group.lead]
-        return bool(found), found and found.get(group.rank)
+        return _Agreed(task, True, found.get(group.rank)) if found else None
 
     def _count(self, kind: _Kind, call: Call, own_ns: int) -> None:
         task, rank = call.task, self._group.rank
