@@ -518,10 +518,10 @@ struct ebsp_member {
 #define EBSP_RESULT_NO_SINGLES 8192u
 #define EBSP_RESULT_NO_SLICES  16384u
 #define EBSP_RESULT_NO_CUTS    32768u
-/* Since 1.18.  After REPORT_SPLITS, a member that cuts reports TOO_FAR. */
-#define EBSP_RESULT_SPLITS 67108864u
-/* Since 1.18.  Members that all start again would go back to a checkpoint. */
-#define EBSP_RESULT_SAVED 134217728u
+/* Since 1.18.  Members may have to start again: see ebsp-client(3). */
+#define EBSP_RESULT_SPLITS      67108864u
+#define EBSP_RESULT_SAVED       134217728u
+#define EBSP_RESULT_NO_WAY_BACK 268435456u
 /* Since 1.11.  The run plans windows: see ebsp_tell_passes. */
 #define EBSP_RESULT_PLANS 65536u
 /* Since 1.12, with EBSP_START_RESCUES.  The coordinator is lost for good.  This

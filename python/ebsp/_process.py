@@ -28,6 +28,8 @@ _is_in_trainer = _has_had_trainer = False
 _is_in_followed_trainer = False  # which has joined like a plain loop
 _is_in_tuner = False  # which each worker runs alone
 _has_told_rank = False
+_n_trainings = 0  # that this process has joined
+_has_only_journals = True  # of the trainings that have ended
 
 
 def is_alone() -> bool:
@@ -124,11 +126,22 @@ def has_chosen_way() -> bool:
     return os.environ.get("EBSP_MINI_BATCHES", "auto") != "auto"
 
 
-def may_start_splitting() -> bool:
-    """Whether the options let all workers start again with split calls. Only
-    the first training of a script can be repeated."""
-    return not (has_chosen_way() or has_limits() or expects_local_steps()
-                or has_left_training())
+def may_choose_split() -> bool:
+    """Whether the options let the run go over to split calls."""
+    return not (has_chosen_way() or has_limits() or expects_local_steps())
+
+
+def splits_next_training() -> bool:
+    """The run may have begun to split calls only in a later training. A
+    trainer repeats the earlier ones in the way in which it has made them."""
+    return get_mini_batches() == "split" and _n_trainings >= int(
+        os.getenv("EBSP_HOOK_SPLIT_FROM", "0"))
+
+
+def repeats_exactly() -> bool:
+    """Whether a new process would have this script's variables, too. A
+    training without a journal is only found finished."""
+    return _has_only_journals
 
 
 def has_limits() -> bool:
@@ -177,18 +190,20 @@ def connect(entries: Sequence[Entry], epochs: int | None,
 
 def enter(run: Run) -> None:
     """From now on the functions of this module refer to `run`."""
-    global _run
+    global _run, _n_trainings
     _run = run
+    _n_trainings += 1
     _advice.note_join()
     os.environ.pop("EBSP_HOOK", None)  # so that no child joins by itself
     atexit.unregister(_leave)
     atexit.register(_leave, run, os.getpid())
 
 
-def leave_training(leads: bool) -> None:
+def leave_training(leads: bool, has_journal: bool) -> None:
     """Until the next training the process has no run."""
-    global _run, _has_led
+    global _run, _has_led, _has_only_journals
     _run, _has_led = None, leads
+    _has_only_journals &= has_journal
     atexit.unregister(_leave)
 
 

@@ -7,6 +7,7 @@ load ebsp
 load python
 
 AGAIN='the workers start again and split calls, because'
+REPEATED='the script has gone on from the checkpoint of a finished training to another one'
 
 # alone CASE...: the reference.  Sets $command for a run of the same.
 alone() {
@@ -116,9 +117,9 @@ saves() {
     hold "$1"
 }
 
-# goes_back CASE: its cut becomes wrong in step 11, between two requests for a checkpoint.
+# goes_back CASE...: the cut of the first becomes wrong in step 11, between two requests for a checkpoint.
 goes_back() {
-    alone "$1"
+    alone "$@"
     hold 9
     bg log ebsp run -r run -n 2 "${command[@]}"
     saves 12
@@ -146,8 +147,57 @@ goes_back() {
     goes_back late
 }
 
+last_step_is_shared() {
+    jq_true -s 'map(select(.event == "push"))[-2:] |
+        .[0].rank != .[1].rank and all(.samples > 0)' run/events.jsonl
+}
+
 # bats test_tags=extra
-@test "a second training cannot go back, so no cut counts there whose first test is unclear" {
+@test "the next trainer is cut again" {
+    script_shares 1:1
+    goes_back warmed_up plain
+    grep "equal to plain" log
+    last_step_is_shared
+}
+
+# bats test_tags=extra
+@test "a second trainer goes back to its own checkpoint, and stops cutting" {
+    alone stopping warmed_up
+    script_shares 1:1
+    expect 0 run -r run -n 2 --checkpoint-every 1 "${command[@]}"
+    stdout_has "equal to warmed_up"
+    stderr_has "one worker computes each mini-batch, because the first"
+    json_true run/summary.json '.verdict.reasons | any(contains("may have wrong steps"))'
+    run ! last_step_is_shared
+}
+
+# bats test_tags=extra
+@test "a second trainer takes its steps back, and the first is repeated as it was made" {
+    alone stopping warmed_up
+    script_shares 1:1
+    expect 0 run -r run -n 2 "${command[@]}"
+    stderr_has "$AGAIN the first mini-batches were cut before a test has shown"
+    stdout_has "equal to warmed_up"
+    is_shared
+    json_true run/summary.json ".verdict.reasons == [\"$REPEATED\"]"
+}
+
+# bats test_tags=extra
+@test "a trainer that follows split calls gets them, too, if it fails its first test" {
+    local second
+    for second in draws coupled; do
+        rm -rf run out
+        alone manual "$second"
+        expect 0 run -r run -n 2 "${command[@]}"
+        stderr_has "$AGAIN"
+        stdout_has "equal to $second"
+        is_shared
+        json_true run/summary.json '.verdict.result == "same"'
+    done
+}
+
+# bats test_tags=extra
+@test "a cut trainer is repeated only for wrong steps, so no cut counts after it whose first test is unclear" {
     alone plain slight
     script_shares 1:1
     expect 0 run -r run -n 2 "${command[@]}"

@@ -117,6 +117,89 @@ kill_in_second() {
     resumes_as_alone
 }
 
+# has_gone_back: the run that has written the log has started again, and ended as the script alone.
+has_gone_back() {
+    cat log
+    grep "the workers start again" log
+    grep "result: no difference found" log
+    diff -I "${ignored:-^$}" -r alone out
+    diff -I "${ignored:-^$}" printed <(grep -o 'script: .*' log | tail -n "$(wc -l <printed)")
+    json_true run/summary.json '.trainings == 3'
+    expect 0 replay run --policy "$restless"
+    expect 0 chaos --check run
+}
+
+@test "a late finding in a second training takes its steps back, and a resume follows" {
+    transfers 2 accumulating drifting
+    interrupt_at third-1-2 "${first[@]}"
+    grep 'split calls, because the buffer "3.offset" has begun to change' log
+    resumes_as_alone
+    expect 0 replay run --policy "$restless"
+    expect 0 chaos --check run
+}
+
+# bats test_tags=extra
+@test "it goes back only to the checkpoint of that training" {
+    transfers 2 accumulating drifting
+    comes_to second-0-2 "${first[@]}"
+    local run=${pids[-1]} from
+    bg saving ebsp ctl run checkpoint
+    while_running grep -q 'control.*checkpoint' run/log
+    rm gate-*
+    finish "$run"
+    has_gone_back
+    from=$(sed -n 's/.*the run goes on from \(run.checkpoint-[0-9]*\).*/\1/p' log)
+    ((10#${from##*-} > 10#$(find run -name ended | sort | head -n 1 | tr -dc 0-9)))
+}
+
+# bats test_tags=extra
+@test "a run that lacks the end of its first training goes on instead" {
+    transfers 2 accumulating drifting
+    touch gate-second-1-4
+    comes_to second-0-2 "${first[@]}"
+    local run=${pids[-1]}
+    while_running has_kept 1
+    rm "$(find run -name ended)"
+    bg saving ebsp ctl run checkpoint
+    while_running grep -q 'control.*checkpoint' run/log
+    rm gate-second-0-2
+    finish "${pids[-1]}"
+    rm gate-*
+    finish "$run"
+    [ "$status" -eq 0 ]
+    grep 'result: not checked, because the buffer "3.offset" has begun to change' log
+}
+
+# loses RANK OPTION...: that worker is killed within a step of the second training.
+loses() {
+    rm -rf run out
+    # shellcheck disable=SC2016 # for that shell
+    printf '[ "$EBSP_RANK" = %s ] && rm "$0" && kill -KILL "$1"\n' "$1" >gate-second-2-1.sh
+    script_shares 1:1
+    ebsp run "${@:2}" "${first[@]}" >log 2>&1
+}
+
+# bats test_tags=extra
+@test "a run outlives its only worker in a second training, if it may replace that" {
+    transfers 1
+    loses 0
+    has_gone_back
+    run ! loses 0 --on-worker-loss drop
+    grep "to go on: .* --resume run" log
+}
+
+# The verdict leaves out the accuracy of that epoch, which the script counts in a tensor.
+# bats test_tags=extra
+@test "the passes of a lead that is lost there are made again, and it returns unless it is to be dropped" {
+    transfers 2 accumulating
+    loses 0
+    ignored='second 2 train' has_gone_back
+    [[ $(<log) != *removed* ]]
+    loses 0 --on-worker-loss drop
+    ignored='second 2 train' has_gone_back
+    grep "worker 0 .*is removed: it was left out" log
+}
+
 # bats test_tags=extra
 @test "each training has its own tensors, and a resume needs the last checkpoint of each" {
     arrays ""

@@ -68,7 +68,7 @@ def with_lightning(case, folder):
             x = x.flatten(0, -2)  # a series has many rows
             if case == "draws":
                 x = x[torch.randint(len(x), [BATCH])]
-            is_plain = case in ("plain", "penalty") or (
+            is_plain = case in ("plain", "penalty", "stopping") or (
                 case == "warmed_up" and self.global_step < WARM_UP)
             strength = 1e-3 if case == "slight" else 0.5
             loss = (self.network(x).square().mean() if is_plain
@@ -97,13 +97,17 @@ def with_lightning(case, folder):
     loader = (DataLoader(Stream(samples), BATCH) if case == "stream"
               else DataLoader(samples.view(-1, BATCH, 4)) if case == "series"
               else DataLoader(samples, BATCH, shuffle=True))
+    callbacks = [lightning.pytorch.callbacks.ModelCheckpoint(
+        monitor="held_out")]
+    if case == "stopping":
+        callbacks.append(lightning.pytorch.callbacks.EarlyStopping(
+            "held_out", patience=1, min_delta=10))
     trainer = lightning.Trainer(
         max_epochs=N_EPOCHS, accelerator="cpu", enable_progress_bar=False,
         enable_model_summary=False, log_every_n_steps=4,
         accumulate_grad_batches=2 if case == "spectral" else 1,
         logger=lightning.pytorch.loggers.CSVLogger(folder),
-        callbacks=[lightning.pytorch.callbacks.ModelCheckpoint(
-            monitor="held_out")])
+        callbacks=callbacks)
     trainer.fit(module, loader, DataLoader(samples[:16], BATCH))
     best = torch.load(trainer.checkpoint_callback.best_model_path)
     return module.state_dict(), best["state_dict"], best["global_step"]

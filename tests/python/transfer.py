@@ -3,10 +3,10 @@
 stop. The second has a new head on the first model, and the third trains all
 layers of a copy of the second.
 
-    transfer.py FOLDER [accumulating] [halving]
+    transfer.py FOLDER [accumulating] [halving] [drifting]
 
 Before a mini-batch it waits while the file gate-TRAINING-EPOCH-BATCH exists,
-and says so.
+and says so. It runs a file with that name and ".sh" on its process id.
 """
 import copy
 import os
@@ -35,13 +35,29 @@ def say(line):
 
 
 def pass_gate(gate):
+    if os.path.exists(f"{gate}.sh"):
+        os.system(f"sh {gate}.sh {os.getpid()}")
     if os.path.exists(gate):
         print("waits at", gate, flush=True)
     while os.path.exists(gate):
         time.sleep(0.05)
 
 
+class Drifting(nn.Tanh):
+    """From the third epoch on its offset grows with each pass."""
+
+    def __init__(self):
+        super().__init__()
+        self.register_buffer("offset", torch.zeros(4))
+
+    def forward(self, x):
+        if self.training and epoch >= 2 and "drifting" in sys.argv:
+            self.offset += 0.05
+        return super().forward(x - self.offset)
+
+
 def train(model, parameters, name):
+    global epoch
     opt = torch.optim.SGD(parameters, 0.3, momentum=0.9)
     schedule = torch.optim.lr_scheduler.StepLR(opt, 2, 0.8)
     best, best_loss, n_worse = copy.deepcopy(model.state_dict()), 1e9, 0
@@ -81,7 +97,7 @@ scores = [train(first, first.parameters(), "first")]
 if "halving" in sys.argv:  # a resumed script does that twice
     first[0].weight.data /= 2
 second = nn.Sequential(*copy.deepcopy(first)[:2].requires_grad_(False),
-                       nn.Linear(16, 4), nn.Tanh(), nn.Linear(4, 2))
+                       nn.Linear(16, 4), Drifting(), nn.Linear(4, 2))
 scores.append(train(second, second[2:].parameters(), "second"))
 third = copy.deepcopy(second).requires_grad_()
 scores.append(train(third, third.parameters(), "third"))

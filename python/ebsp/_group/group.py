@@ -103,7 +103,7 @@ class Group:
         self._on_taking_lead: list[Callable[[], None]] = []
         self._on_bad_share: Callable[[], None] = lambda: None
         self._may_go_back: Callable[[], bool] = bool
-        self._has_journal = True
+        self.has_journal = False
         self.may_save: Callable[[], bool] = lambda: True
         self._on_splitting: Callable[[], None] = lambda: None
         self._on_abandoning: Callable[[int, bool], None] = lambda *_: None
@@ -125,6 +125,7 @@ class Group:
         self.wants_place = False  # see _membership/fast_forward.py
         self.wants_state = False
         self.has_checkpoint = False
+        self.can_go_back = True  # new processes could come to this place
         self.wants_checkpoint = False  # and nothing else needs the state
         self.wants_state_later = False  # at the start of an iteration
         self._was_astray = self._has_failed = False
@@ -173,7 +174,7 @@ class Group:
                          has_journal: bool = True) -> None:
         """See `avoid`. Split calls would replay the steps of a checkpoint. So
         without a journal the run goes on from there without cuts instead."""
-        self._may_go_back, self._has_journal = is_allowed, has_journal
+        self._may_go_back, self.has_journal = is_allowed, has_journal
 
     def put_off_checkpoints(self, may_save: Callable[[], bool]) -> None:
         """A checkpoint that the run wants waits for a later step if `may_save`
@@ -517,7 +518,7 @@ class Group:
         verdict names the cause, and so does a warning if there is advice."""
         if self._may_go_back():
             self.take_steps_back(
-                cause, is_new, self.has_checkpoint and not self._has_journal)
+                cause, is_new, self.has_checkpoint and not self.has_journal)
             self._leave_way()
         self.judge(kind, cause, can_check)
         if advice:
@@ -537,6 +538,9 @@ class Group:
                 "start anew with --mini-batches split")
         self.client.report(_abi.REPORT_SPLITS, cause,
                            _abi.RESULT_NO_CUTS if stops_cutting else 0)
+
+    def may_start_splitting(self) -> bool:
+        return self.can_go_back and _process.may_choose_split()
 
     def start_splitting(self, cause: str) -> NoReturn:
         """All workers start again, as under --mini-batches split."""
@@ -563,6 +567,7 @@ class Group:
         self.is_remote = bool(flags & _abi.RESULT_REMOTE)
         self._was_astray = bool(flags & _abi.RESULT_ASTRAY)
         self.has_checkpoint |= bool(flags & _abi.RESULT_SAVED)
+        self.can_go_back = not flags & _abi.RESULT_NO_WAY_BACK
         if flags & _abi.RESULT_OUT:
             self.is_member = False
         if members.ranks:

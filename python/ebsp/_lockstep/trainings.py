@@ -37,7 +37,7 @@ def end_previous() -> None:
                         "one by calling ebsp.join; see JOINING in "
                         "ebsp-python(7)")
         run.end_training()
-        _process.leave_training(run.group.leads)
+        _process.leave_training(run.group.leads, run.group.has_journal)
         names.undo()
         del run
         with python.thawed():

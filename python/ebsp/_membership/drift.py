@@ -6,7 +6,7 @@ from __future__ import annotations
 import math
 from typing import Sequence
 
-from .. import _abi, _process
+from .. import _abi
 from .._group.group import Group
 from .._state.replica import COMPILED, Replica
 from .states import Values, give_values_to_all
@@ -95,7 +95,7 @@ class Drift:
         Equal ones need not, if a compiler has timed their kernels."""
         group = self._group
         if is_alike and not self._may_fail:
-            if _process.may_start_splitting():
+            if group.may_start_splitting():
                 group.take_steps_back(_OTHER_WEIGHTS)
             else:
                 group.differ(_OTHER_WEIGHTS, "seed whatever changes the "

@@ -244,7 +244,7 @@ class SkippingRun(TorchRun):
         cannot go back, so they start again from the beginning of the step.
         The running statistics keep what its passes have added to them."""
         if (self._step_start.get("steps") == self.skipping.replay.steps
-                and not _process.has_left_training()):
+                and self.group.can_go_back):
             if self._replica.has_statistics():
                 self.group.note_other_statistics()
             self.values.is_within_step = True
@@ -254,7 +254,7 @@ class SkippingRun(TorchRun):
 
     def _may_go_back(self) -> bool:
         return (self.skipping.has_shared_window and not self.local.is_on
-                and not self._is_closing and _process.may_start_splitting())
+                and not self._is_closing and self.group.may_start_splitting())
 
     def _start_again(self) -> NoReturn:
         self.membership.give_step_back({"skipping": self._step_start})

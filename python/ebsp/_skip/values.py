@@ -10,7 +10,7 @@ from typing import Any
 import torch
 from torch.optim import Optimizer
 
-from .. import _abi, _process
+from .. import _abi
 from .._digest import digest
 from .._follow import first_draws, readings
 from .._follow.leaves import list_tensors
@@ -257,12 +257,12 @@ class Values:
             return False
         is_misled = self._is_misled or (self._has_missed_lead_part
                                         and group.has_lost_lead)
-        return not _process.has_left_training() and bool(
+        return group.can_go_back and bool(
             group.from_lead("a new lead", lambda: is_misled))
 
     def end(self) -> None:
         """A lead could not start again if it has taken over after the last
-        step, in local steps, or in a later training."""
+        step, in local steps, or in a run that cannot go back."""
         self.end_batch()
         if self._group.leads and self._is_misled:
             self._group.judge(_abi.REPORT_UNCHECKED, "the new lead's script "

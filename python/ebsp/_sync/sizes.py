@@ -8,7 +8,7 @@ outlives the workers.
 """
 from __future__ import annotations
 
-from .. import _abi, _process
+from .. import _abi
 from .._client.whereabouts import name_error
 from .._error import exit_now, is_about_shapes
 from .._group.group import Group
@@ -64,7 +64,7 @@ class Sizes:
 
     def _is_early(self) -> bool:
         return (max(self._replica.steps) < _EARLY_STEPS
-                and not _process.has_left_training())
+                and self._group.can_go_back)
 
     def _follow(self) -> None:
         if self._is_early() and not self._is_in_time:

@@ -24,9 +24,6 @@
 #include <stdio.h>
 #include <string.h>
 
-/* The end of a training is kept if the disk has room for so many more. */
-#define SPARE_CHECKPOINTS 4
-
 struct snapshot {
     struct params *params;
     struct store_plane *plane;
@@ -448,10 +445,8 @@ add_mark(const char *dir, const char *mark, struct err *err)
 static bool
 keeps_end(const char *run, const struct snapshot *s)
 {
-    uint64_t n_free = 0;
-
-    return s->state.is_ended && fs_space(run, &n_free, NULL) == 0 &&
-           n_free / SPARE_CHECKPOINTS >= s->program_state->shm.n_bytes &&
+    return s->state.is_ended &&
+           checkpoint_trainings_have_room(run, s->program_state->shm.n_bytes) &&
            checkpoint_trainings_count(run, s->version) + 1 ==
                s->state.earlier_trainings;
 }

@@ -2,9 +2,13 @@
 #include "core/checkpoint/trainings.h"
 
 #include "base/err.h"
+#include "base/fs.h"
 #include "base/mem.h"
 #include "core/checkpoint/checkpoint_impl.h"
 #include "core/rundir/rundir.h"
+
+/* The end of a training is kept if the disk has room for so many more. */
+#define SPARE_CHECKPOINTS 4
 
 /* Free the versions with mem_free. */
 static size_t
@@ -29,6 +33,15 @@ checkpoint_trainings_count(const char *run, uint64_t version)
 
     mem_free(ended);
     return n;
+}
+
+bool
+checkpoint_trainings_have_room(const char *run, uint64_t n_bytes)
+{
+    uint64_t n_free = 0;
+
+    return fs_space(run, &n_free, NULL) == 0 &&
+           n_free / SPARE_CHECKPOINTS >= n_bytes;
 }
 
 bool

@@ -24,6 +24,8 @@ void checkpoint_trainings_release(struct checkpoint_trainings *t);
 /* False if the newest checkpoint of the run lacks one of an earlier training.
  * It reads no tensors. */
 bool checkpoint_trainings_are_kept(const char *run);
+/* Whether the disk has room to keep a further one of this size. */
+bool checkpoint_trainings_have_room(const char *run, uint64_t n_bytes);
 /* Counts the kept ones up to this version. */
 size_t checkpoint_trainings_count(const char *run, uint64_t version);
 

@@ -22,6 +22,7 @@ const struct job_key job_keys[] = {
     {"lockstep", KEY_PROGRAM | KEY_JOINER},
     {"max_batch", KEY_PROGRAM | KEY_JOINER},
     {"mini_batches", KEY_PROGRAM | KEY_JOINER},
+    {"split_from", KEY_PROGRAM | KEY_JOINER},
     {"batch_norm", KEY_PROGRAM | KEY_JOINER},
     {"movements", KEY_PROGRAM},
     {"same_seeds", KEY_PROGRAM | KEY_JOINER},

@@ -125,9 +125,14 @@ program_set_same_seeds(struct job *j, struct err *err)
 }
 
 int
-program_set_split(struct job *j, struct err *err)
+program_set_split(struct job *j, uint32_t n_ended, struct err *err)
 {
     j->program.mini_batches = PROGRAM_SPLIT;
+    j->program.split_from = n_ended;
+    (void)json_object_del(j->doc.root, "split_from");
+    if (n_ended > 0 && json_object_set_new(j->doc.root, "split_from",
+                                           json_integer(n_ended)) != 0)
+        return err_nomem(err);
     return json_object_set_new(
                j->doc.root, "mini_batches",
                json_string(program_mini_batches_names[PROGRAM_SPLIT])) == 0
@@ -240,11 +245,15 @@ static int
 read_mini_batches(struct program *p, const struct jcur *root, struct err *err)
 {
     int way = PROGRAM_AUTO;
-    int r = jcur_enum_or(root, "mini_batches", program_mini_batches_names, &way,
-                         err);
+    int64_t from = 0;
 
+    if (jcur_enum_or(root, "mini_batches", program_mini_batches_names, &way,
+                     err) != 0 ||
+        jcur_int_or(root, "split_from", 0, UINT32_MAX, &from, err) != 0)
+        return -1;
     p->mini_batches = (enum program_mini_batches)way;
-    return r;
+    p->split_from = (uint32_t)from;
+    return 0;
 }
 
 const char *const program_batch_norm_names[] = {"auto", "sync", "local", NULL};
@@ -396,12 +405,17 @@ program_take_model(struct job *j, const struct jcur *object, struct err *err)
     return 0;
 }
 
+json_t *
+program_pack_model(const struct job *j)
+{
+    return json_pack("{s:O, s:O}", "loop", json_object_get(j->doc.root, "loop"),
+                     "tensors", json_object_get(j->doc.root, "tensors"));
+}
+
 int
 program_dump_model(const struct job *j, struct buf *to, struct err *err)
 {
-    json_t *v =
-        json_pack("{s:O, s:O}", "loop", json_object_get(j->doc.root, "loop"),
-                  "tensors", json_object_get(j->doc.root, "tensors"));
+    json_t *v = program_pack_model(j);
     int r = v ? json_dump(v, 0, to, err) : err_nomem(err);
 
     json_decref(v);

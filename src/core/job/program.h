@@ -86,6 +86,7 @@ struct program {
     struct max_batch max_batch;
     struct max_batch host_max_batch; /* for the workers of the start */
     enum program_mini_batches mini_batches;
+    uint32_t split_from; /* see program_set_split */
     enum program_batch_norm batch_norm;
     enum program_movements movements;
     bool joins_trainers; /* also in an unchanged script */
@@ -130,7 +131,9 @@ void program_release(struct program *p);
  * segments. */
 int program_take_model(struct job *j, const struct jcur *object,
                        struct err *err);
-/* Appends the object that program_take_model takes, as JSON. */
+/* Returns a new object of that kind, or NULL if no program has joined. */
+json_t *program_pack_model(const struct job *j);
+/* Appends that object as JSON. */
 int program_dump_model(const struct job *j, struct buf *to, struct err *err);
 /* Is the policy bsp only by default, so that a trainer may have another? */
 bool program_is_policy_open(const struct job *j);
@@ -143,8 +146,10 @@ const char *program_ask_about_join(const struct program *p);
 bool program_shares_seeds(const struct program *p);
 /* Lets them, in this session and after a resume. */
 int program_set_same_seeds(struct job *j, struct err *err);
-/* The job goes on as if it had been given --mini-batches split. */
-int program_set_split(struct job *j, struct err *err);
+/* The job goes on as if it had been given --mini-batches split.  A trainer can
+ * repeat a training only in the way in which it has made it, so the job notes
+ * how many have ended by now. */
+int program_set_split(struct job *j, uint32_t n_ended, struct err *err);
 /* Notes whether the policy will order local steps, for which an unchanged loop
  * joins at its loader.  A run that has begun without them goes on as it has
  * begun, because such a loop could not take its state. */

@@ -5,6 +5,7 @@
 #include "base/fs.h"
 #include "base/mem.h"
 #include "base/str.h"
+#include "core/checkpoint/trainings.h"
 #include "live/coordinator/coordinator_impl.h"
 #include "live/coordinator/waits/waits.h"
 
@@ -273,6 +274,8 @@ saved(struct trained_model *m, const struct checkpoint_writer_result *r)
         m->saved.path = path;
         m->saved.version = r->version;
     }
+    if (m->earlier_trainings > 0 && !checkpoint_trainings_are_kept(m->c.dir))
+        m->lacks_ended_training = true;
     if (r->version == m->saved.taken.version)
         m->saved.whole = m->saved.taken;
     else if (r->version == m->saved.earlier.version)

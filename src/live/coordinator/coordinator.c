@@ -278,6 +278,8 @@ coordinator_new(uv_loop_t *loop, const struct coordinator_config *c,
         return NULL;
     }
     co->c = *c;
+    co->verdict = c->found.verdict;
+    memcpy(co->obstacle, c->found.obstacle, sizeof co->obstacle);
     co->loop = loop;
     co->clock.made_ns = clock_now_ns();
     co->timer_at_ns = INT64_MAX;

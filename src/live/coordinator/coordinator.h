@@ -12,6 +12,7 @@
 #include "base/err.h"
 #include "core/job/evaluate.h"
 #include "core/job/job.h"
+#include "core/rundir/verdict.h"
 #include "net/io/conn.h"
 #include "net/io/loop.h"
 #include "net/wire/join.h"
@@ -94,6 +95,15 @@ struct coordinator_model {
     char *resume; /* its checkpoint folder, or NULL */
 };
 
+/* What programs have found out since the last checkpoint, too.  A session that
+ * starts them again hands it to the next. */
+struct coordinator_findings {
+    struct verdict verdict; /* without counts */
+    char obstacle[WIRE_TEXT_CAP];
+    uint32_t avoided; /* as in struct run_lockstep */
+    bool has_failed_cut;
+};
+
 struct coordinator_config {
     struct job *job;            /* that of a program gets its model here */
     const struct dataset *data; /* NULL for a program */
@@ -108,6 +118,7 @@ struct coordinator_config {
     bool is_second_start; /* a script has done so, and the run begins again */
     const char *host;     /* loopback address for workers on this machine */
     const uint8_t *key;   /* IO_KEY_BYTES */
+    struct coordinator_findings found;
     struct script_seeds script_seeds;
     bool tls_always;         /* on the loopback address, too */
     const char *remote_host; /* address for workers on other machines; NULL:
@@ -159,7 +170,10 @@ int coordinator_add_worker(struct coordinator *co, const char *host,
 /* Stops a worker at once; its mini-batch returns to the queue. */
 int coordinator_remove_worker(struct coordinator *co, uint32_t rank,
                               struct err *err);
-/* Which of these two requests was the last one for the rank. */
+/* Does so before the training, for a worker that an earlier session has
+ * dropped.  The run keeps one that it needs. */
+void coordinator_leave_out(struct coordinator *co, uint32_t rank);
+/* Which of the first two requests was the last one for the rank. */
 enum rank_request { RANK_UNCHANGED, RANK_ADDED, RANK_REMOVED };
 enum rank_request coordinator_get_request(const struct coordinator *co,
                                           uint32_t rank);
@@ -207,12 +221,20 @@ struct coordinator_setback {
     enum {
         SETBACK_NONE,
         SETBACK_SERVER, /* a parameter server */
-        SETBACK_SAVER   /* the lead, before it has saved the final model */
+        SETBACK_SAVER,  /* the lead, before it has saved the final model */
+        /* Only a new session repeats the trainings that have ended. */
+        SETBACK_WORKERS, /* too few are left in a later training */
+        SETBACK_STEPS    /* its members have left, to make these again */
     } kind;
     uint64_t servers; /* a bit for each that is lost or out of reach */
 };
 struct coordinator_setback
 coordinator_get_setback(const struct coordinator *co);
+struct coordinator_findings
+coordinator_get_findings(const struct coordinator *co);
+/* Has the run gone on without this worker, although nobody has asked for that?
+ */
+bool coordinator_has_dropped(const struct coordinator *co, uint32_t rank);
 /* Tells the joiners that the run is over; they wait for an interrupted one to
  * be resumed.  Each sends the last output of its workers, and then goes. */
 void coordinator_release_joiners(struct coordinator *co, bool is_interrupted);

@@ -171,6 +171,7 @@ struct worker_slot {
     bool is_hopeless;   /* it has said that another process would fail alike */
     bool is_too_far;    /* or that the run has gone back to before its place */
     bool has_new_limit; /* its next process is spared what this one fails at */
+    bool is_dropped;    /* its last process was lost, and has no successor */
     bool has_bye;
     struct msg_bye bye; /* sum over the rank's processes */
 
@@ -472,7 +473,8 @@ void coordinator_worker_cut(struct coordinator *co, struct worker_slot *w,
  * run. */
 void coordinator_worker_lost(struct coordinator *co, struct worker_slot *w,
                              enum err_code code, const char *why);
-/* Replaces the process of a worker that has not failed itself. */
+/* Replaces the process of a worker that has not failed itself.  In a later
+ * training it stays away until the next session. */
 void coordinator_worker_restart(struct coordinator *co, struct worker_slot *w,
                                 const char *why);
 /* The run ends while the worker is disconnected. */
@@ -485,6 +487,11 @@ void coordinator_worker_left(struct coordinator *co, struct worker_slot *w);
 /* If too few workers remain, the run waits for those that are away, or fails.
  */
 void coordinator_check_enough(struct coordinator *co);
+/* Has a member's program ended in order to start again, and not been replaced?
+ */
+bool coordinator_has_leavers(const struct coordinator *co);
+/* Fails for a lack of workers.  In a later training that may be a setback. */
+void coordinator_give_up_workers(struct coordinator *co, const struct err *why);
 /* Returns the rank for one more worker, a vacant one first; NULL: all are
  * taken. */
 struct worker_slot *coordinator_find_free_rank(struct coordinator *co);

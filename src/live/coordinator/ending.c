@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The end of a run, successful or not. */
 #include "base/clock.h"
+#include "core/checkpoint/trainings.h"
 #include "live/coordinator/coordinator_impl.h"
 
 #include <stdarg.h>
 #include <stdio.h>
+#include <string.h>
 
 void
 training_state_begin_ending(struct training_state *s, const char *why)
@@ -85,10 +87,22 @@ coordinator_is_stop_asked(const struct coordinator *co)
 struct coordinator_setback
 coordinator_get_setback(const struct coordinator *co)
 {
-    if (coordinator_is_past_first_training(co) ||
+    if ((coordinator_is_past_first_training(co) &&
+         !checkpoint_trainings_are_kept(co->c.run)) ||
         (co->setback.kind == SETBACK_SAVER && !coordinator_lacks_saver(co)))
         return (struct coordinator_setback){.kind = SETBACK_NONE};
     return co->setback;
+}
+
+struct coordinator_findings
+coordinator_get_findings(const struct coordinator *co)
+{
+    struct coordinator_findings f = {.verdict = co->verdict};
+
+    f.verdict.steps = (struct verdict_steps){0};
+    memcpy(f.obstacle, co->obstacle, sizeof f.obstacle);
+    CALL_OPTIONAL(co->engine->add_findings, co, &f);
+    return f;
 }
 
 void

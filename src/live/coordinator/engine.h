@@ -11,6 +11,7 @@
 #include "net/wire/join.h"
 #include "net/wire/msg.h"
 
+struct coordinator_findings;
 struct events;
 struct memory_need;
 struct policy_host_push;
@@ -58,6 +59,9 @@ struct engine_ops {
     double (*show_rate)(const struct coordinator *co, double lr);
     /* Optional.  Sets `exchange` and `state` from the other members. */
     void (*add_need)(const struct coordinator *co, struct memory_need *n);
+    /* Optional.  Adds the kinds of shares that the programs avoid. */
+    void (*add_findings)(const struct coordinator *co,
+                         struct coordinator_findings *to);
     /* Optional.  Writes checkpoint_state.notice, which is empty until then. */
     void (*save_notice)(const struct coordinator *co, char *to, size_t cap);
 

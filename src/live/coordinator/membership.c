@@ -239,6 +239,7 @@ note_loss(struct coordinator *co, struct worker_slot *w, const char *why,
     str_printf(text, sizeof text, "it was %s: %.*s",
                is_removed ? "removed" : "lost", (int)strcspn(why, "\n"), why);
     slot_leave_out(w, text, is_removed ? NULL : "see the log of the run");
+    w->is_dropped = strcmp(then, "replace") != 0;
     events_begin(co->c.events, clock_now_ns(), "lost");
     events_uint(co->c.events, "rank", w->rank);
     events_uint(co->c.events, "life", w->life);
@@ -246,6 +247,31 @@ note_loss(struct coordinator *co, struct worker_slot *w, const char *why,
     events_str(co->c.events, "why", why);
     events_str(co->c.events, "then", then);
     events_end(co->c.events);
+}
+
+bool
+coordinator_has_leavers(const struct coordinator *co)
+{
+    EACH_SLOT (w, co)
+        if (w->is_too_far)
+            return true;
+    return false;
+}
+
+/* A script that has failed by itself would fail in the next session, too. */
+void
+coordinator_give_up_workers(struct coordinator *co, const struct err *why)
+{
+    enum err_code code = co->first_loss.code;
+    struct coordinator_setback s = {.kind = SETBACK_NONE};
+
+    if (coordinator_has_leavers(co))
+        s.kind = SETBACK_STEPS;
+    else if (code == ERR_WORKERS || code == ERR_SYS)
+        s.kind = SETBACK_WORKERS;
+    if (coordinator_is_past_first_training(co))
+        coordinator_note_setback(co, s);
+    coordinator_give_up(co, why);
 }
 
 void
@@ -265,7 +291,7 @@ coordinator_check_enough(struct coordinator *co)
             "because: %s",
             left, left == 1 ? "" : "s", min,
             co->first_loss.code ? co->first_loss.text : "it was removed");
-    coordinator_give_up(co, &err);
+    coordinator_give_up_workers(co, &err);
 }
 
 /* A worker that gave up the coordinator while that was stopped has not failed:
@@ -366,7 +392,7 @@ coordinator_worker_lost(struct coordinator *co, struct worker_slot *w,
 
     silence_end(w);
     is_outage = may_replace && outage_explains(w, code);
-    if (w->is_too_far && !w->seat && may_replace) {
+    if (w->is_too_far && !w->seat) {
         coordinator_worker_restart(co, w, "the run has gone back");
         return;
     }
@@ -443,7 +469,12 @@ coordinator_worker_restart(struct coordinator *co, struct worker_slot *w,
     if (!take_out(co, w, why))
         return;
     slot_kill(w);
-    replace(w);
+    if (!coordinator_is_past_first_training(co)) {
+        replace(w);
+        return;
+    }
+    slot_set_state(w, SLOT_ABSENT);
+    slot_leave_out(w, why, NULL);
 }
 
 void
@@ -534,7 +565,7 @@ coordinator_expect(struct worker_slot *w)
         w->life++;
     w->restarts = w->tries = w->trust.bad_pushes = w->cuts = 0;
     w->sent_error = w->is_hopeless = w->is_too_far = w->is_vacant = false;
-    w->has_new_limit = false;
+    w->has_new_limit = w->is_dropped = false;
     w->beats = w->steps = (struct adaptive_timeout){0};
     w->outage = (struct slot_outage){0};
     *w->hostname = '\0';

@@ -67,6 +67,7 @@ struct trained_model {
     uint64_t samples_before;
     uint64_t earlier_trainings; /* of its program, before the one under way */
     bool has_ended_training;    /* and has not begun the next one */
+    bool lacks_ended_training;  /* the last checkpoint of one is not kept */
     struct checkpoint_writer *writer;
     struct {
         struct epoch_timer timer;

@@ -10,12 +10,23 @@
 
 /* ---- the session that ends ----------------------------------------------- */
 
+static bool
+may_return(const struct recovery *r, const struct train *t)
+{
+    return t->job.faults.on_loss == ON_LOSS_REPLACE &&
+           r->n_returns < t->job.faults.max_restarts;
+}
+
 bool
 recovery_is_wanted(const struct recovery *r, const struct train *t,
                    const struct coordinator *co)
 {
     struct coordinator_setback s = coordinator_get_setback(co);
 
+    if (s.kind == SETBACK_STEPS)
+        return true;
+    if (s.kind == SETBACK_WORKERS)
+        return may_return(r, t);
     if (t->job.faults.on_loss == ON_LOSS_ABORT)
         return false;
     if (s.kind == SETBACK_SAVER)
@@ -44,6 +55,33 @@ note_workers(struct recovery *r, const struct train *t,
         if (asked != RANK_UNCHANGED && i < n_own)
             x |= json_array_append_new(r->removed, json_integer(i));
     }
+    return x;
+}
+
+/* The workers start again in a later training. */
+static int
+plan_repetition(struct recovery *r, const struct train *t,
+                const struct coordinator *co, struct log *log)
+{
+    uint32_t n_own = hosts_count_own(&t->cluster.hosts, t->job.workers);
+    bool has_dropped = false;
+    int x = 0;
+
+    log_warn(log, "run",
+             "%s\nthe workers start again, and go through the earlier "
+             "trainings without computing them",
+             coordinator_get_failure(co)->text);
+    r->found = coordinator_get_findings(co);
+    json_decref(r->dropped);
+    r->dropped = json_array();
+    for (uint32_t i = 0; i < coordinator_get_worker_count(co); i++) {
+        if (!coordinator_has_dropped(co, i))
+            continue;
+        has_dropped = true;
+        if (!may_return(r, t) && i < n_own)
+            x |= json_array_append_new(r->dropped, json_integer(i));
+    }
+    r->n_returns += has_dropped;
     return x;
 }
 
@@ -92,6 +130,9 @@ recovery_plan(struct recovery *r, struct train *t, const char *run,
         r->run = mem_strdup(run);
     if (!r->run || note_workers(r, t, co, w) != 0)
         return err_nomem(err);
+    if ((s.kind == SETBACK_WORKERS || s.kind == SETBACK_STEPS) &&
+        plan_repetition(r, t, co, log) != 0)
+        return err_nomem(err);
     if (s.kind == SETBACK_SAVER) {
         r->n_lost_savers++;
         log_warn(log, "run",
@@ -119,7 +160,11 @@ recovery_plan(struct recovery *r, struct train *t, const char *run,
 int
 recovery_prepare(struct recovery *r, struct train *t, struct err *err)
 {
+    struct jcur model = {.doc = &t->job.doc, .v = r->model};
+
     r->is_due = false;
+    if (r->model && program_take_model(&t->job, &model, err) != 0)
+        return -1;
     r->options.resume = r->run;
     r->options.is_restarted |= r->has_begun;
     t->options = &r->options;
@@ -143,6 +188,9 @@ recovery_restore_workers(const struct recovery *r, struct coordinator *co,
         rank = (uint32_t)json_integer_value(json_array_get(r->removed, i));
         (void)coordinator_remove_worker(co, rank, &why);
     }
+    for (size_t i = 0; i < json_array_size(r->dropped); i++)
+        coordinator_leave_out(
+            co, (uint32_t)json_integer_value(json_array_get(r->dropped, i)));
     if (why.code != ERR_OK)
         log_warn(log, "run", "a request of ebsp ctl no longer holds: %s",
                  why.text);
@@ -178,5 +226,7 @@ recovery_release(struct recovery *r)
 {
     json_decref(r->added);
     json_decref(r->removed);
+    json_decref(r->dropped);
+    json_decref(r->model);
     mem_free(r->run);
 }

@@ -4,10 +4,12 @@
  * keeps the job, the data and what is known about the hosts.
  *
  * A host that has lost a parameter server gets no further one, and without
- * servers none can be lost.  So the number of sessions is limited. */
+ * servers none can be lost.  Lost workers come back only as often as the job
+ * allows restarts.  So the number of sessions is limited. */
 #ifndef EBSP_LIVE_RUN_RECOVERY_H
 #define EBSP_LIVE_RUN_RECOVERY_H
 
+#include "live/coordinator/coordinator.h"
 #include "live/run/train.h"
 
 struct workers;
@@ -17,11 +19,14 @@ struct recovery {
     bool is_due;    /* another session follows */
     bool has_begun; /* a session has begun to train */
     char *run;      /* the run directory; NULL in the first session */
-    struct run_options options; /* of all sessions but the first */
-    uint64_t updates, samples;  /* that the run had at the loss */
-    uint32_t n_lost_savers;
+    struct run_options options;        /* of all sessions but the first */
+    uint64_t updates, samples;         /* that the run had at the loss */
+    uint32_t n_lost_savers, n_returns; /* of workers that were dropped */
+    struct coordinator_findings found;
+    json_t *model; /* of the first training, with which each session begins */
     /* What ebsp ctl has changed, as arrays of hosts and of ranks. */
     json_t *added, *removed;
+    json_t *dropped; /* the ranks that do not come back */
 };
 
 /* Does the way in which this coordinator has ended call for another session? */

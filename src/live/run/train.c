@@ -30,12 +30,17 @@
 static const int stopping[] = {JOIN_STOPPING};
 
 /* The job of a program has its tensors by now, and perhaps another way to
- * divide mini-batches.  A resume needs both. */
+ * divide mini-batches.  A resume needs both, but not the tensors of a later
+ * training.  A way that is chosen there is stored by the next session. */
 static void
 save_model(struct running *r)
 {
     struct err err = ERR_INIT;
 
+    if (coordinator_is_past_first_training(r->coordinator))
+        return;
+    json_decref(r->recovery->model);
+    r->recovery->model = program_pack_model(&r->t->job);
     if (stored_job_write(r->run, &r->t->job, &err) != 0)
         coordinator_fail(r->coordinator, &err);
 }
@@ -258,6 +263,7 @@ run_all(struct running *r, struct err *err)
         .is_second_start = r->t->options->unstarted != NULL,
         .host = SESSION_LOOPBACK,
         .key = r->key,
+        .found = r->recovery->found,
         .script_seeds = r->script_seeds,
         .tls_always = cluster->options->tls_always,
         .remote_host = *cluster->remote ? cluster->remote : NULL,

@@ -53,7 +53,7 @@ enum {
     MSG_RESULT_KEEP = 1u << 17,    /* the state of the call still travels */
     MSG_RESULT_REFUSED = 1u << 18, /* the notes are the reason, as text */
     MSG_RESULT_ROUTED = 1u << 19,  /* a sum comes by the agent's route */
-    MSG_RESULT_FOR_PROGRAM = 0xd01ffff
+    MSG_RESULT_FOR_PROGRAM = 0x1d01ffff
 };
 
 struct msg_member {

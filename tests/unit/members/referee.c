@@ -330,7 +330,7 @@ referee_check_end(void)
     bool is_complete = rig.saved.state.place.step == rig.plan->setup->steps;
     /* The script that was to save the model may not have done so. */
     bool lacks_saver = is_complete && rig.is_end_hit;
-    /* No new process takes part after the first training. */
+    /* After the first training a new process needs a new session. */
     unsigned fatal = coordinator_is_past_first_training(rig.co)
                          ? COSTS_RANK | COSTS_STATE
                          : COSTS_RANK;
@@ -340,7 +340,8 @@ referee_check_end(void)
                              (rig.saved.state.place.step == n_steps ||
                               may_cost(COSTS_STATE))),
              "the run ends without a checkpoint of its last step");
-    else if (strstr(failure->text, "0 workers left"))
+    else if (strstr(failure->text, "0 workers left") ||
+             strstr(failure->text, "have to take back steps"))
         must(may_cost(fatal) || (lacks_saver && (rig.costs & fatal)),
              "the run fails: %s", failure->text);
     else

@@ -9,11 +9,13 @@ from . import transformers
 
 
 def _train(own: Any, trainer: Any, /, *args: Any, **options: Any) -> Any:
-    if _claim.may_join() and _process.is_lockstep() and _is_followed(trainer):
+    if _claim.may_join() and _process.is_lockstep():
         from .. import following
-        transformers.leave_to_lead(trainer, _process.evaluates)
-        with following.followed(transformers.list_optimizers(trainer)):
-            return own(trainer, *args, **options)
+        following.prepare()
+        if _is_followed(trainer):
+            transformers.leave_to_lead(trainer, _process.evaluates)
+            with following.followed(transformers.list_optimizers(trainer)):
+                return own(trainer, *args, **options)
     if _claim.take():
         _join(trainer)
     return own(trainer, *args, **options)

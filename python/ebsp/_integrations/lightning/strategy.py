@@ -498,6 +498,7 @@ def join_fit(trainer: Any, module: Any) -> ContextManager[None]:
                     'worker has one device: give it strategy="auto" and '
                     "devices=1, or use `ebsp run --ddp`")
     if not isinstance(strategy, Strategy):
+        following.prepare()
         if hasattr(module, "training_step") and following.is_due(
                 can_test_cut=has_plain_steps(module)):
             return _followed(trainer, optimizers=())

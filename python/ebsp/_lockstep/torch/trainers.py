@@ -108,14 +108,15 @@ class Planner:
         return run.windowing.iterate(self.plan, skip)
 
     def _can_split(self) -> bool:
-        return (_claim.may_join() and _process.may_start_splitting()
+        return (_claim.may_join() and self._run.group.may_start_splitting()
                 and _process.workers() > 1
                 and self._run.group.cutter.can_hold(self._largest))
 
     def can_start_again(self) -> bool:
-        """Whether it costs little to begin anew with split calls."""
+        """Whether it costs little to begin anew with split calls. No step is
+        wrong yet, so that is not worth a risk to the script's variables."""
         return (self._run.group.count_steps() < _EARLY_STEPS
-                and self._can_split())
+                and self._can_split() and _process.repeats_exactly())
 
     def _take_over(self) -> None:
         """The run's first lead has entered before there was a planner."""

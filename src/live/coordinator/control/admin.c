@@ -61,6 +61,22 @@ coordinator_remove_worker(struct coordinator *co, uint32_t rank,
     return 0;
 }
 
+void
+coordinator_leave_out(struct coordinator *co, uint32_t rank)
+{
+    if (slot_is(&co->slot[rank], SLOT_IN_RUN) &&
+        coordinator_count(co, SLOT_REMAINING) >
+            coordinator_faults(co)->min_workers)
+        coordinator_worker_dismiss(co, &co->slot[rank],
+                                   "it was left out before the new start");
+}
+
+bool
+coordinator_has_dropped(const struct coordinator *co, uint32_t rank)
+{
+    return co->slot[rank].is_dropped && co->slot[rank].request != RANK_REMOVED;
+}
+
 enum rank_request
 coordinator_get_request(const struct coordinator *co, uint32_t rank)
 {

@@ -39,6 +39,8 @@ lockstep_load(struct coordinator *co, struct err *err)
     if (!l)
         return err_nomem(err);
     co->lockstep = l;
+    l->avoided = co->c.found.avoided;
+    l->has_failed_cut = co->c.found.has_failed_cut;
     EACH_SLOT (w, co)
         w->lockstep = &l->slot[w->rank];
     return program_load(co, err);
@@ -170,6 +172,13 @@ lockstep_accept_push(struct worker_slot *w, struct err *err)
 }
 
 static void
+add_findings(const struct coordinator *co, struct coordinator_findings *to)
+{
+    to->avoided = co->lockstep->avoided;
+    to->has_failed_cut = co->lockstep->has_failed_cut;
+}
+
+static void
 close_engine(struct coordinator *co)
 {
     windows_reset(co);
@@ -184,6 +193,7 @@ const struct engine_ops lockstep_engine = {
     .on_ending = lockstep_on_ending,
     .let_finish = lockstep_let_finish,
     .add_need = lockstep_add_need,
+    .add_findings = add_findings,
     .frames = lockstep_frames,
     .is_idle_until_ready = true,
     .check_finishing = program_check_finishing,

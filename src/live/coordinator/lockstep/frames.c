@@ -142,10 +142,11 @@ choose_other_way(struct coordinator *co, const struct msg_report *m)
     co->lockstep->starts_again = true;
     if (m->samples & EBSP_RESULT_NO_CUTS) {
         co->lockstep->avoided |= EBSP_RESULT_NO_CUTS;
-        co->lockstep->undoes_cuts = true;
+        co->lockstep->undoes_cuts = co->lockstep->has_failed_cut = true;
         return;
     }
-    if (program_set_split(co->c.job, &err) != 0) {
+    if (program_set_split(co->c.job, (uint32_t)co->model->earlier_trainings,
+                          &err) != 0) {
         coordinator_fail(co, &err);
         return;
     }

@@ -168,6 +168,7 @@ struct run_lockstep {
         int64_t step_ns, logged_ns; /* the last step and estimate; 0: none */
     } gain;
     uint32_t avoided;       /* EBSP_RESULT_NO_* */
+    bool has_failed_cut;    /* so NO_CUTS holds only in this training */
     bool starts_again;      /* the members do, to divide in another way */
     bool undoes_cuts;       /* that way has no cuts, and splits no calls */
     bool has_lacked_memory; /* some program has */

@@ -45,7 +45,8 @@ lockstep_on_ending(struct coordinator *co)
     lockstep_conclude(co);
     saving_give_up(co, "the run ends");
     saving_end_pause(co);
-    if (m->has_params || trained_model_count_unsaved(m) == 0)
+    if (m->has_params || trained_model_count_unsaved(m) == 0 ||
+        co->setback.kind == SETBACK_STEPS)
         return;
     if (has_script_ended_well(co))
         log_warn(co->c.log, "checkpoint",

@@ -263,7 +263,7 @@ lockstep_advance(struct coordinator *co)
         l->has_changed = false;
         lockstep_advance_removals(co);
         lockstep_advance_trainings(co);
-        if (lockstep_is_between(co))
+        if (lockstep_is_between(co) || co->state.phase >= COORDINATOR_ENDING)
             break;
         saving_dismiss_orphan(co);
         lockstep_answer_returns(co);

@@ -118,11 +118,13 @@ get_round(struct coordinator *co, const struct result *r)
                : (struct msg_round){0};
 }
 
-/* One that is asked for, or is still being written, counts. */
+/* Only this training counts, but also with a checkpoint that is asked for or is
+ * still being written. */
 static bool
 has_checkpoint(const struct coordinator *co)
 {
-    return co->c.resume || co->model->saved.taken.samples > 0 ||
+    return co->model->earlier_trainings < co->program->resumed.n ||
+           co->model->saved.taken.samples > co->lockstep->began.samples ||
            co->lockstep->state.wants_checkpoint;
 }
 
@@ -139,6 +141,7 @@ put_body(struct worker_slot *w, const struct result *r)
                  ? EBSP_RESULT_SPLITS
                  : 0) |
             (has_checkpoint(co) ? EBSP_RESULT_SAVED : 0) |
+            (co->model->lacks_ended_training ? EBSP_RESULT_NO_WAY_BACK : 0) |
             (co->lockstep->newcomers.wants_place ? EBSP_RESULT_WANTS_PLACE
                                                  : 0) |
             (r->has_members && windows_are_planned(co) ? EBSP_RESULT_PLANS

@@ -2,7 +2,8 @@
 /* The way from one training of a program to its next, which may have other
  * tensors.  The workers that have got EBSP_RESULT_AGAIN go on, and no other
  * worker takes part from then on: a new process would lack the results of the
- * earlier trainings.
+ * earlier trainings.  So members that have to start again end the session, and
+ * the run resumes itself (run/recovery.h).
  *
  * There are no members between two trainings, and the run waits twice for all
  * who go on.  When they have sent MODEL, none uses the old vectors, and these
@@ -128,12 +129,27 @@ end_membership(struct worker_slot *w, bool is_in_step)
     slot_set_state(w, SLOT_JOINED);
 }
 
+/* The next training may want to go back before this state is written.  It tests
+ * a cut of its own. */
+static void
+note_end(struct coordinator *co, const struct blob *state)
+{
+    if (!state ||
+        !checkpoint_trainings_have_room(co->c.run, state->shm.n_bytes))
+        co->model->lacks_ended_training = true;
+    if (co->lockstep->has_failed_cut)
+        co->lockstep->avoided &= ~EBSP_RESULT_NO_CUTS;
+    co->lockstep->has_failed_cut = false;
+}
+
 void
 lockstep_end_training(struct coordinator *co, struct result *state)
 {
     if (state->blob)
         lockstep_keep_state(co, state->blob);
     answer_all(co, state);
+    if (!co->program->repeats_training)
+        note_end(co, state->blob);
     co->lockstep->stage = STAGE_OPENING;
     co->program->holds_models = true;
     co->lockstep->awaited_ns = 0;
@@ -358,12 +374,31 @@ give_up_if_deserted(struct coordinator *co)
         return;
     err_set(&err, ERR_WORKERS,
             "0 workers left that have the results of the earlier trainings");
-    coordinator_give_up(co, &err);
+    coordinator_give_up_workers(co, &err);
+}
+
+static bool
+have_members_left(const struct coordinator *co)
+{
+    if (!coordinator_is_past_first_training(co) ||
+        !coordinator_has_leavers(co) || co->lockstep->stop.asked_ns)
+        return false;
+    return lockstep_is_between(co) ? coordinator_count(co, SLOT_REMAINING) == 0
+                                   : lockstep_count_members(co) == 0;
 }
 
 void
 lockstep_advance_trainings(struct coordinator *co)
 {
+    if (have_members_left(co)) {
+        struct err err = ERR_INIT;
+
+        err_set(&err, ERR_WORKERS,
+                "the workers have to take back steps of training %llu",
+                (unsigned long long)co->model->earlier_trainings + 1);
+        coordinator_give_up_workers(co, &err);
+        return;
+    }
     give_up_if_deserted(co);
     if (!lockstep_is_between(co) || !are_checkpoints_ready(co) ||
         !have_all_arrived(co))
