@@ -330,6 +330,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_skip/values.py \
 	python/ebsp/_split/__init__.py \
 	python/ebsp/_split/account.py \
+	python/ebsp/_split/buffers.py \
 	python/ebsp/_split/call.py \
 	python/ebsp/_split/calls.py \
 	python/ebsp/_split/channel.py \

@@ -81,12 +81,12 @@ gives_up() {
     within 60 hosts_are_empty
 }
 
-# has_left STEPS: there is one folder with one checkpoint, and no script has run its
-# last lines.
+# has_left 'STEPS, ...': there is one folder with one checkpoint, and no script has run
+# its last lines.  A worker that is alone may have made a short step without the run.
 has_left() {
     [ "$(ls -A "${left%/*}")" = "${left##*/}" ]
     [ "$(find "$left" -name state.json | wc -l)" -eq 1 ]
-    json_true "$left"/checkpoint-*/state.json ".steps == $1 and .samples == 8 * $1"
+    json_true "$left"/checkpoint-*/state.json "(.steps | IN($1)) and .samples == 8 * .steps"
     [ -z "$(find . -name final)" ]
     [ ! -e ended ]
 }
@@ -144,7 +144,7 @@ rescues() {
     rm -r run laptop
     touch go
     within 120 hosts_are_empty
-    has_left 5
+    has_left '5, 6'
     expect 0 run --resume "$left" --hosts local
     stderr_has "the program runs in $sshd_dir/home/"
     is_right "$(find "$sshd_dir/home" -name final)"
@@ -256,7 +256,7 @@ rescues() {
     json_true "$left"/checkpoint-*/state.json '.steps < 7 and .samples == 8 * .steps'
     cp -r "$left" older
     gives_up
-    has_left 7
+    has_left '7, 8'
     expect 0 run --resume older --hosts local -n 1 -p balance
     is_right laptop/final
 }

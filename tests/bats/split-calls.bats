@@ -72,7 +72,8 @@ loses() {
 @test "a call that fails its test is left to its children" {
     splits 2 running_scale centred returns_loss padded_in_model noisy with_iterator hooked \
         conditioned inner_backward used_object structured sequence_first squeezed normed tied \
-        switched hooked_later attached_loss mixes_by_chance renormed beside_thread
+        switched hooked_later attached_loss mixes_by_chance renormed beside_thread \
+        centred_later
 }
 
 # The lead's tests of these calls cost as much as the splits of three epochs save.

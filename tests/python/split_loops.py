@@ -28,6 +28,7 @@ from own_loops import EPOCHS, X, Y, Network, coupled_loss, load, make
 
 # With the plain name of the variable the run would never change its lead.
 RANK = int(os.getenv("EBSP_" + "RANK", "0"))
+STEPS = [0]
 
 
 def fit(model, loss=F.cross_entropy, batches=None, opt=None):
@@ -286,6 +287,22 @@ def switched():
     steps = itertools.count()
     return fit(Wrapper(lambda self, x: self.inner(
         x - x.mean(0) * self.mixes)), loss)
+
+
+def centred_later():
+    """A global variable lets the model keep a mean of its rows in a buffer."""
+    def forward(self, x):
+        if STEPS[0] > 8:
+            self.mean.data.lerp_(x.mean(0), 0.2)
+        return self.inner(x - self.mean)
+
+    def loss(model, x, y):
+        STEPS[0] += 1
+        return F.cross_entropy(model(x), y)
+
+    model = Wrapper(forward)
+    model.register_buffer("mean", torch.zeros(4))
+    return fit(model, loss)
 
 
 def conditioned():

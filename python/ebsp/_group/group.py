@@ -116,6 +116,7 @@ class Group:
         self.is_member = False
         self.is_over = False
         self.is_abandoned = False  # the agent has given up the coordinator
+        self.n_uncounted = 0  # samples of a step that it has answered itself
         self.goes_on = False  # only a training is over, and another follows
         self.is_remote = False  # tensors go over a connection
         # Some member has a bus or a connection that can move its gradients
@@ -290,6 +291,7 @@ class Group:
         """As `call_ahead`, for a call without tensors. The only member knows
         the result, apart from what the run wants next."""
         self.call_ahead(n_batches, take, note=note, **fields)
+        self.n_uncounted = fields.get("samples", 0)
         return Result(0, self.cutter.uncut, self.cutter.latest,
                       {self.rank: memoryview(_tree.join(note))},
                       memoryview(b""), 0, fields["present"], 0)
@@ -563,6 +565,7 @@ class Group:
         members = _read_members(r.member[:r.n_members * stride], stride)
         self.is_over = bool(flags & _abi.RESULT_OVER)
         self.is_abandoned = bool(flags & _abi.RESULT_ABANDONED)
+        self.n_uncounted *= self.is_abandoned
         self.goes_on = bool(flags & _abi.RESULT_AGAIN)
         self.is_remote = bool(flags & _abi.RESULT_REMOTE)
         self._was_astray = bool(flags & _abi.RESULT_ASTRAY)

@@ -145,7 +145,8 @@ class Rescue:
         """The agent ends this process. It has counted `n_undone` samples that
         the state lacks."""
         give(self._group, self._replica, _abi.COLLECT_STATE, "a rescue",
-             describe, _abi.COLLECT_ONLY_SAVES, samples=n_undone)
+             describe, _abi.COLLECT_ONLY_SAVES, samples=n_undone,
+             total=self._group.n_uncounted)
 
     def _doubt(self, how: str) -> None:
         self._group.judge(_abi.REPORT_UNCHECKED, f"{_RESCUED} {how}",

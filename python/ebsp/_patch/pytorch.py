@@ -651,11 +651,14 @@ def is_in_compiler() -> bool:
     return bool(frame)
 
 
-def list_spectral_norms(whole: Module) -> list[Any]:
+def find_spectral_norms(module: Module) -> list[Any]:
     """PyTorch has them as modules, and in an older form as hooks."""
-    return [x for module in whole.modules()
-            for x in (module, *module._forward_pre_hooks.values())
+    return [x for x in (module, *module._forward_pre_hooks.values())
             if "n_power_iterations" in getattr(x, "__dict__", ())]
+
+
+def list_spectral_norms(whole: Module) -> list[Any]:
+    return [x for part in whole.modules() for x in find_spectral_norms(part)]
 
 
 @contextlib.contextmanager

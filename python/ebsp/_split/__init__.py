@@ -13,6 +13,7 @@ alone. Only the lead's script counts: the other members compute rows for it.
     testing.py    the direct test that gives a call its plan
     dependence.py its test of whether rows depend on each other
     trials.py     its calls, which leave no trace
+    buffers.py    sees how a part changes the buffers of its module
     sketches.py   tells whether two workers have the same tensors
     channel.py    the calls between the members, and what they cost
     account.py    how much was split, and why not more

@@ -25,7 +25,9 @@ from .._error import Error
 from .._lockstep.torch.run import TorchRun
 from .._patch import batch_norm, loops, pytorch
 from . import sketches
+from .buffers import Buffers
 from .channel import Channel, Stage
+from .dependence import KEEPS
 from .forms import Form, can_put_off, put_off
 from .plans import Plan, join, resize, take, take_input
 from .testing import OTHER_ROWS
@@ -90,6 +92,7 @@ class _Note(NamedTuple):
     outputs: list[Tensor]
     plain: str  # the other outputs
     sketched: list[sketches.Sketch]  # see Call.make
+    changes: list[sketches.Sketch]  # of the buffers
     rounding: float
 
 
@@ -151,20 +154,25 @@ class Call:
         """`given` has the lead's rows for this member, if its own ones differ.
         `sketch` describes the tensors, unless they are compared already.
         Returns the output, or None if the script has to make the call."""
+        before = Buffers(self._module)
         try:
-            return (self._share(given, sketch or list),)
+            return (self._share(given, sketch or list, before),)
         except Failure as failure:
             if self._has_norm:
                 self._group.note_other_statistics()
             if str(failure):
                 self._kind.keep_whole(Plan(str(failure)))
+        before.restore()
         if not self._has_computed:
             return None
         with self._repeating(None):  # the own part has freed its memory
-            return (self._compute(self._inputs).value,)
+            output = self._compute(self._inputs).value
+            after = Buffers(self._module)
+        after.restore()
+        return (output,)
 
     def _share(self, given: Sequence[Tensor] | None,
-               sketch: Callable[[], list[Tensor]]) -> Any:
+               sketch: Callable[[], list[Tensor]], before: Buffers) -> Any:
         rows = self.task.get_rows(self._group.rank)
         inputs = self._take_inputs(rows)
         if given:
@@ -178,7 +186,7 @@ class Call:
         except Exception:  # the whole call will show if the script has a fault
             own = None
         self._has_computed = own is not None
-        outputs = self._gather(own, sketch)
+        outputs = self._gather(own, sketch, before)
         assert own
         self.is_joined, self._was_given = True, bool(given)
         if self._has_drawn:
@@ -213,8 +221,8 @@ class Call:
                 self._has_drawn |= not new.equal(x.get_state())
                 x.set_state(old)
 
-    def _gather(self, own: Form | None,
-                sketch: Callable[[], list[Tensor]]) -> list[Tensor]:
+    def _gather(self, own: Form | None, sketch: Callable[[], list[Tensor]],
+                before: Buffers) -> list[Tensor]:
         """All members come to the same result. The failure has no text if one
         is lost, or had other tensors. A reentrant checkpoint makes a call
         without gradients, and repeats it as a whole, with other dropout."""
@@ -225,8 +233,10 @@ class Call:
         elif own and len(own.tensors) == len(plan.outputs) and all(
                 map(can_put_off, own.objects)):
             outputs = [x.detach() for x in own.tensors]
-            copies, sketched = download([outputs, sketch()])
+            copies, sketched, changes = download(
+                [outputs, sketch(), before.sketch_changes()])
             note = list(_Note(copies, repr(own.plain), sketches.read(sketched),
+                              sketches.read(changes),
                               sketches.find_rounding(outputs)))
         told = self.owner.channel.exchange(Stage.OUTPUTS, number, note)
         if told.keys() != parts.keys():
@@ -256,6 +266,8 @@ class Call:
                     else are_alike(x, y, rounding) for x, y, axis
                     in zip(note.outputs, of_lead.outputs, axes)):
                 raise Failure(OTHER_ROWS)
+            if not sketches.are_close(note.changes, of_lead.changes):
+                raise Failure(KEEPS)
 
     def _connect(self, own: _Part, outputs: list[Tensor]) -> Sequence[Tensor]:
         """Returns the outputs with their node in the script's graph."""

@@ -76,6 +76,7 @@ class _Kind:
     veto: Plan | None = None  # which no later test changes
     trace: int = 0  # of the last test, if that has passed; see Snapshot.trace
     n_agreed: int = 0  # calls in which all members had the same tensors
+    n_kept: int = 0  # further calls that all begin without a message
     is_distrusted: bool = False
 
     @property
@@ -87,7 +88,10 @@ class _Kind:
         self.veto, self.n_left = plan, 0
 
     def distrust(self) -> None:
-        self.is_distrusted = True
+        self.is_distrusted, self.n_kept = True, 0
+
+    def begin_anew(self) -> None:
+        self.n_agreed = self.n_kept = 0
 
     def meet(self, settings: int) -> None:
         """No call is split under settings that have not passed a test."""
@@ -165,7 +169,8 @@ class Calls:
             self._n_changes = group.n_changes
             for kinds in self._kinds.values():
                 for kind in kinds.values():
-                    kind.n_left = kind.n_agreed = 0
+                    kind.n_left = 0
+                    kind.begin_anew()
 
     def check_pass(self) -> None:
         """A backward pass begins."""
@@ -247,14 +252,13 @@ class Calls:
 
         if self._group.leads:
             kind.meet(read_settings(module, arguments))
-        keeps_plan = kind.n_left >= 0 and kind.is_trusted
-        if kind.n_left < 0:
+        if kind.n_left < 0 and not kind.n_kept:
             self.run.stopwatch.spoil()
             if self._group.leads:
                 began_ns = monotonic_ns()
                 self._renew(kind, module, arguments, compute)
                 self.run.meetings.spend(monotonic_ns() - began_ns)
-        output = self._split(kind, module, arguments, compute, keeps_plan)
+        output = self._split(kind, module, arguments, compute)
         if self._group.leads and self._is_evaluating():
             self._count_evaluation(kind.seconds if output else 0)
         return output, kind.plan.is_final or not kind.plan.reason
@@ -338,18 +342,20 @@ class Calls:
     # ---- the members agree ----
 
     def _split(self, kind: _Kind, module: Module, arguments: Form,
-               compute: _Compute, keeps_plan: bool) -> tuple[Any] | None:
+               compute: _Compute) -> tuple[Any] | None:
         """If only some members keep the plan, they do not meet the others.
         The call then stays whole, and they begin to agree anew."""
         parameters: list[Tensor] = list(module.parameters())
         sketch = partial(self._sketch, module, parameters, arguments.tensors)
         form = _digest_form(parameters, arguments)
         self._counts[kind.code] += 1
-        agreed = (_Agreed(self._make_task(kind, arguments.tensors, form))
-                  if keeps_plan else
-                  self._agree(kind, module, arguments.tensors, form, sketch))
+        if kind.n_kept:
+            agreed = self._keep_plan(kind, arguments.tensors, form)
+        else:
+            agreed = self._agree(kind, module, arguments.tensors, form, sketch)
+            kind.n_kept = max(kind.n_left, 0) * kind.is_trusted
         if not agreed or not agreed.task.parts:
-            kind.n_agreed = 0
+            kind.begin_anew()
             return None
         self.account.note_able()
         if not agreed.task.is_divided:
@@ -361,8 +367,19 @@ class Calls:
         if output and call.is_joined:
             self._count(kind, call, self._group.read_clock() - began_ns)
         else:
-            kind.n_agreed = 0
+            kind.begin_anew()
         return output
+
+    def _keep_plan(self, kind: _Kind, tensors: list[Tensor],
+                   form: int) -> _Agreed | None:
+        """A lead that needs a test sooner calls this split off, so that the
+        others listen for its plan the next time."""
+        kind.n_kept -= 1
+        task = self._make_task(kind, tensors, form)
+        if self._group.leads and kind.n_left < 0 and task.is_divided:
+            self.channel.exchange(Stage.OUTPUTS, task.number, "")
+            return None
+        return _Agreed(task)
 
     def _agree(self, kind: _Kind, module: Module, tensors: list[Tensor],
                form: int, sketch: Callable[[], list[Tensor]]

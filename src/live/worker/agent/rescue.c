@@ -170,8 +170,9 @@ write_state(struct agent *a, const struct msg_collect *m)
     const struct rescue_checkpoint c = {
         .job = &a->job,
         .state = a->blobs.given,
-        .version = r->version,
-        .samples = r->samples - (m->samples < r->samples ? m->samples : 0),
+        .version = r->version + (m->total > 0),
+        .samples =
+            r->samples + m->total - (m->samples < r->samples ? m->samples : 0),
         .steps = m->steps};
     struct err err = ERR_INIT;
 
