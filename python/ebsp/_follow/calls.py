@@ -92,6 +92,7 @@ class Calls:
         self._obstacle = ""  # the class of that model
         self._is_obstructed = self._skips = False  # the turn in hand
         self.types: set[torch.dtype] = set()  # of the outputs that were kept
+        self.notes_losses = True  # for other workers, or for a comparison
         self.repeats = Repeats()
         self.uses = Uses()
         self.begin_batch()
@@ -139,10 +140,11 @@ class Calls:
         finally:
             self.is_inside = was_inside
 
-    def watch(self, backward: _Backward) -> None:
+    def watch(self, backward: _Backward,
+              below: loops.Observer | None = None) -> None:
         """These wrappers come last, so that they can leave out all others.
         `backward` gets each outermost pass, its losses, and whether it retains
-        the graph."""
+        the graph. See loops.wrap_calls for `below`."""
         def wrapper(own: Any, *args: Any, **options: Any) -> None:
             self._give_up_call()
             if self.is_inside:  # as in a reentrant checkpoint
@@ -154,7 +156,7 @@ class Calls:
                          any([*args[2:4], options.get("retain_graph"),
                               options.get("create_graph")]))
 
-        loops.wrap_calls(self)
+        loops.wrap_calls(self, below)
         loops.wrap_differentiation(self._differentiate)
         pytorch.wrap_backward(wrapper)
 
@@ -269,7 +271,7 @@ class Calls:
     def _note_losses(self, output: Any, scale: float = 1.0) -> None:
         """In a skipped pass they get their true values, if these are known.
         They are noted without the scale, which differs between workers."""
-        for x in find_tensors(output):
+        for x in find_tensors(output) if self.notes_losses else ():
             if not (x.is_floating_point() and (x.dim() == 0 or x.dim() == 1
                     and self._rows != len(x) <= _FEW)):
                 continue

@@ -17,6 +17,7 @@ class Draws:
         self._journal, self._is_replaying = journal, is_replaying
         self._generators = Generators()
         self._left: States = {}  # by the last load
+        self._are_used = False  # by a load or by the script
 
     def load(self, give: Callable[[], Any]) -> Any:
         """`give` loads a mini-batch, or skips that."""
@@ -26,9 +27,14 @@ class Draws:
             if states := self._journal.recall(GENERATORS, None):
                 generators.load(states)
             return batch
-        before, batch = generators.save(), give()
-        has_drawn = not are_equal(self._left, before)
-        self._left = generators.save()
-        if has_drawn and not are_equal(before, self._left):
+        # Most scripts never use them, and need only one look at them.
+        left, before = self._left, self._are_used and generators.save()
+        batch, self._left = give(), generators.save()
+        if before:
+            is_due = not (are_equal(left, before)
+                          or are_equal(before, self._left))
+        else:
+            is_due = self._are_used = not are_equal(left, self._left)
+        if is_due:
             self._journal.recall(GENERATORS, self._left, _BYTES)
         return batch

@@ -86,38 +86,48 @@ class Observer(Protocol):
         """The call was made. The list is empty if that has failed."""
 
 
-def wrap_calls(observer: Observer, with_losses: bool = True) -> None:
-    """Hooks on modules could not leave a call out. The compiler does not take
-    the wrapper for a function of its own, or it would compile it again for
-    each module that has a graph break."""
+def wrap_calls(observer: Observer, below: Observer | None = None) -> None:
+    """`below` sees only modules, and only the calls that `observer` lets pass.
+    Hooks on modules could not leave a call out."""
+    module = torch.nn.Module
+    plain = module.__call__
+    own = _observe(plain, plain, below, below) if below else plain
+    names.assign(module, "__call__",
+                 _observe(own, plain, observer, below or observer))
+    for name in _LOSSES:
+        loss = getattr(torch._C._nn, name)
+        names.assign(torch._C._nn, name,
+                     _observe(loss, loss, observer, observer, is_method=False))
+        losses.keep_scriptable(torch._C._nn, name)
+
+
+def _observe(own: _Function, plain: _Function, observer: Observer,
+             below: Observer, is_method: bool = True) -> Any:
+    """A call that is of no interest to either observer goes straight to
+    `plain`. The compiler does not take the wrapper for a function of its own,
+    or it would compile it again for each module that has a graph break."""
     enter = uncompiled(lambda *x: observer.enter(*x))
     leave = uncompiled(lambda x: observer.leave(x))
     is_tried = uncompiled(is_in_compiler)
 
-    def patch(own: _Function, is_method: bool) -> Any:
-        @names.wraps(own)
-        def call(*args: Any, **options: Any) -> Any:
-            if is_compiling() or observer.is_inside or is_tried():
-                return own(*args, **options)
-            if kept := enter(args[0] if is_method else own, (args, options)):
-                return kept[0]
-            outputs = []
-            try:
-                outputs.append(own(*args, **options))
-            finally:
-                leave(outputs)
-            return outputs.pop()
+    @names.wraps(own)
+    def call(*args: Any, **options: Any) -> Any:
+        if is_compiling() or observer.is_inside and below.is_inside:
+            return plain(*args, **options)
+        if observer.is_inside or is_tried():
+            return own(*args, **options)
+        if kept := enter(args[0] if is_method else own, (args, options)):
+            return kept[0]
+        outputs = []
+        try:
+            outputs.append(own(*args, **options))
+        finally:
+            leave(outputs)
+        return outputs.pop()
 
-        frames = sys.modules.get("torch._dynamo.eval_frame")
-        getattr(frames, "skip_code", id)(call.__code__)
-        return call
-
-    module = torch.nn.Module
-    names.assign(module, "__call__", patch(module.__call__, True))
-    for name in _LOSSES if with_losses else ():
-        names.assign(torch._C._nn, name,
-                     patch(getattr(torch._C._nn, name), False))
-        losses.keep_scriptable(torch._C._nn, name)
+    frames = sys.modules.get("torch._dynamo.eval_frame")
+    getattr(frames, "skip_code", id)(call.__code__)
+    return call
 
 
 def list_forward_hooks(module: Any) -> list[Any]:

@@ -177,6 +177,7 @@ class Loop(loop.Loop):
         self.n_live += is_live
         self.splits = is_live and self.wants_split()
         self.split.begin_batch(self.batch, self.splits)
+        self.calls.notes_losses = not self.splits
         if self.splits:
             self._origin = self.batch + 1
             self.agreement.begin_trial(self._origin)

@@ -115,7 +115,7 @@ class SkippingRun(TorchRun):
 
     def watch(self) -> None:
         self.skipping.split.watch()
-        self.skipping.calls.watch(self._backward)
+        self.skipping.calls.watch(self._backward, self.skipping.split)
         pytorch.watch_clipping(self.skipping.complete)
         pytorch.watch_new_optimizers(self._note_optimizer)
         readings.serve(self.samples)

@@ -137,8 +137,8 @@ class Calls:
         self.splits_evaluations = True
 
     def watch(self) -> None:
+        """Comes before the calls of modules are wrapped for this observer."""
         self._call_module = Module.__call__
-        loops.wrap_calls(self, with_losses=False)
         batch_norm.replace(lambda call: self._normalize(call)
                            if self._normalize and self._is_of_thread()
                            else None, breaks_graphs=False)
