@@ -49,7 +49,7 @@ _data:         helpers _patch _objects _progress _tree _generators _process
                _device _group _state
 _membership:   helpers _patch _client _objects _progress _tree _generators
                _advice _process _group _state _data
-_sync:         helpers _patch _client _tree _generators _advice _process
+_sync:         helpers _patch _client _tree _generators _advice
                _device _group _state _data _membership
 _collectives:  helpers _patch _tree _advice _process _group _state _membership
                _sync
