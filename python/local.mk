@@ -125,6 +125,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_device/memory.py \
 	python/ebsp/_device/pinned.py \
 	python/ebsp/_device/queue.py \
+	python/ebsp/_device/spans.py \
 	python/ebsp/_device/spread.py \
 	python/ebsp/_device/streams.py \
 	python/ebsp/_device/vector.py \

@@ -15,6 +15,8 @@ import unittest
 import standin
 import torch
 
+from ebsp._device.spans import Spans
+
 MEMORY = 2 ** 20
 READ_ONLY = 0x08
 state, runtime = standin.state, torch.cuda.cudart()
@@ -113,6 +115,23 @@ class Time(unittest.TestCase):
             self.assertFalse(record().query())
 
         self.assertEqual(in_child(launch_behind_a_day), 0)
+
+    def test_a_span_between_events_counts_when_the_device_has_passed_it(self):
+        def time_a_moment_and_a_day():
+            signal.alarm(100)
+            spans = Spans(torch.device("cuda", 0), int)
+            spans.begin()
+            standin.spend(0.01)
+            spans.end(weight=3)
+            torch.cuda.synchronize()
+            passed_ns, waits = spans.read(), state.waits
+            self.assertGreater(passed_ns, 2.99e7)
+            spans.begin()
+            standin.spend(86400)
+            spans.end(weight=1)
+            self.assertEqual((spans.read(), state.waits), (passed_ns, waits))
+
+        self.assertEqual(in_child(time_a_moment_and_a_day), 0)
 
     def test_the_host_waits_for_values_and_for_most_copies(self):
         x, large = torch.ones(4, device="cuda"), torch.ones(2 ** 15)

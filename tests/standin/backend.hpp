@@ -96,7 +96,10 @@ struct Guard : c10::impl::DeviceGuardImplInterface {
         TORCH_CHECK(index == -1 || index == stream.device_index(),
                     "Event device does not match recording stream's device");
         delete static_cast<Mark *>(*event);
-        *event = new Mark(find_stream(stream).mark());
+        Mark mark = find_stream(stream).mark();
+
+        mark.time = std::max(mark.time, now());
+        *event = new Mark(mark);
     }
     void destroyEvent(void *event, DeviceIndex) const noexcept override
     {
@@ -115,6 +118,13 @@ struct Guard : c10::impl::DeviceGuardImplInterface {
     {
         if (event)
             Mark(*static_cast<Mark *>(event)).wait();
+    }
+    double elapsedTime(void *first, void *second, DeviceIndex) const override
+    {
+        TORCH_CHECK(queryEvent(first) && queryEvent(second),
+                    "CUDA error: device not ready");
+        return 1e3 * (static_cast<Mark *>(second)->time -
+                      static_cast<Mark *>(first)->time);
     }
 
   private:

@@ -78,8 +78,10 @@ _torch: Any = torch  # for the names that have no annotations
 class _Event(_torch.Event):  # type: ignore[misc]
     """Is torch.cuda.Event. PyTorch's general classes call backend.hpp."""
 
-    def __new__(cls, *flags: bool, **named_flags: bool) -> Any:
-        return super().__new__(cls, "cuda")
+    def __new__(cls, enable_timing: bool = False, *flags: bool,
+                **named_flags: bool) -> Any:
+        # The method elapsed_time refuses an object of a subclass.
+        return _torch.Event("cuda", enable_timing=enable_timing)
 
 
 class _Stream(_torch.Stream):  # type: ignore[misc]

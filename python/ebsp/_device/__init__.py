@@ -9,5 +9,6 @@ its agent. All of this needs PyTorch.
     vector.py   a vector in main memory, as tensors
     memory.py   the same where mini-batches are dealt, and the names of devices
     queue.py    how far a worker without an all-reduce runs ahead of its GPU
+    spans.py    times the work of a device without waiting for it
     cards.py    the GPUs that the model is on
 """

@@ -9,7 +9,7 @@ import os
 from statistics import median
 from typing import Any, Callable, Iterator
 
-from .._device.memory import synchronize
+from .._device.spans import Spans
 from .._group.cuts import Cut
 from .._group.group import Group
 from .._lockstep.torch.run import TorchRun
@@ -56,10 +56,11 @@ class Account:
         self._is_solo = False  # this worker leads, and no other has a share
 
         # The times of forward passes, as this worker would need them alone.
-        self._whole_ns = self._split_ns = 0.0
+        self._whole = Spans(run.tensors.devices[0], run.group.read_clock)
+        self._split_ns = 0.0
         self._times: list[tuple[float, float]] = []  # after each mini-batch
-        # The mini-batch in hand stands for so many. Timing it would hold up a
-        # GPU, so after the first ones only those of a power of two count.
+        # The mini-batch in hand stands for so many. Each event costs a launch,
+        # so after the first ones only those of a power of two are timed.
         self._weight = 1
 
     # ---- calls ----
@@ -72,16 +73,12 @@ class Account:
         self._weight = (0 if self._is_solo else 1 if n <= _TOLD_AT
                         else 0 if n & (n - 1) else n)
 
-    def _read_clock(self) -> int:
-        if self._weight:
-            synchronize(self._run.tensors.devices[0])
-        return self._weight * self._group.read_clock()
-
     def begin_whole(self) -> None:
-        self._whole_ns -= self._read_clock()
+        if self._weight:
+            self._whole.begin()
 
     def end_whole(self) -> None:
-        self._whole_ns += self._read_clock()
+        self._whole.end(self._weight)
 
     @contextlib.contextmanager
     def leaving_out(self) -> Iterator[None]:
@@ -141,7 +138,7 @@ class Account:
             self._n_unable = 0 if self._is_able else self._n_unable + 1
             if self._n_in_company <= _TOLD_AT:
                 self._savings.append(self._saved)
-                self._times.append((self._whole_ns, self._split_ns))
+                self._times.append((self._whole.read(), self._split_ns))
             elif not self._has_warned:  # a later lead repeats no advice
                 self._has_warned = True
                 if self._group.leads:
@@ -165,7 +162,7 @@ class Account:
     # ---- what the user hears ----
 
     def _find_part(self) -> float:
-        return self._split_ns / (self._split_ns + max(self._whole_ns, 1))
+        return self._split_ns / (self._split_ns + max(self._whole.read(), 1))
 
     def _advise(self, size: int) -> None:
         warn = self._group.warn_of_obstacle
