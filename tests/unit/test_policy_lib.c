@@ -151,7 +151,7 @@ wrong_policies(void)
             "struct_size 88, expected 104");
     REFUSED(policy.p.struct_size = 4097, "struct_size 4097, expected 104");
     REFUSED(policy.p.abi_major = 0,
-            "built for policy ABI 0.9, this ebsp has 1.7");
+            "built for policy ABI 0.9, this ebsp has 1.8");
     REFUSED(policy.p.needs = UINT64_C(1) << 40,
             "needs what this ebsp cannot do (bits 0x10000000000)");
     REFUSED(policy.p.create = NULL, "no create callback");

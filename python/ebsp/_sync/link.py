@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+from itertools import pairwise
 from statistics import median
 from time import monotonic_ns
 
@@ -19,9 +20,11 @@ _LINK_NS = 3e6  # a round trip within one machine is shorter
 class LinkWatch:
     def __init__(self, group: Group, passes: Passes) -> None:
         self._group, self._passes = group, passes
-        self._began_ns = self._first_trip_ns = monotonic_ns()
+        self._began_ns = monotonic_ns()
         self._idle_transfer_ns = self._last_transfer_ns = 0
-        self._round_trips: list[int] = []  # of the only member, in ns
+        # When the only member has got each, and its round trip, in ns.
+        self._answers: list[tuple[int, int]] = []
+        self._n_changes = 0  # of the members, before these
 
     def check_accumulation(self, result: Result) -> None:
         """Notices all-reduces that only accumulate and take much of the time.
@@ -43,16 +46,18 @@ class LinkWatch:
         """The only member reports a step when it has the answer to the last.
         A longer round trip than a step makes it slower than the script alone.
         """
-        if not self._round_trips:
-            self._first_trip_ns = monotonic_ns()
-        self._round_trips.append(result.transfer_ns)
-        if len(self._round_trips) <= _LONE_CALLS:
+        if self._n_changes != self._group.n_changes:  # it has had company
+            self._n_changes = self._group.n_changes
+            self._answers.clear()
+        self._answers.append((monotonic_ns(), result.transfer_ns))
+        if len(self._answers) <= _LONE_CALLS:
             return
-        usual_ns = median(self._round_trips)  # which an outage does not move
-        interval_ns = (monotonic_ns() - self._first_trip_ns) / _LONE_CALLS
-        self._round_trips.clear()
-        if os.getenv("EBSP_NEAR") != "1" and usual_ns > max(
-                _LONE_SHARE * interval_ns, _LINK_NS):
+        # Medians leave out an outage and an evaluation.
+        times, trips = zip(*self._answers)
+        step_ns = median(b - a for a, b in pairwise(times))
+        self._answers.clear()
+        if os.getenv("EBSP_NEAR") != "1" and median(trips) > max(
+                _LONE_SHARE * step_ns, _LINK_NS):
             self._group.warn(
                 "the only worker that trains waits for its link, so it is "
                 "slower than the script alone: start `ebsp run` on that "
