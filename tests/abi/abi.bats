@@ -94,7 +94,7 @@ refuses() {
 }
 
 @test "a plugin of another ABI is refused" {
-    refuses MAJOR 'built for policy ABI 2.0, this ebsp has 1.7'
+    refuses MAJOR 'built for policy ABI 2.0, this ebsp has 1.8'
     refuses TRUNCATED 'struct_size 40, expected'
     refuses HUGE 'struct_size 100000, expected'
     refuses NEEDS 'needs what this ebsp cannot do (bits 0x10000000000)'

@@ -46,7 +46,7 @@ new_plugin() {
     expect 0 policy show mine.so:damping=2
     stdout_has "damping=number from 0 to 1000 (default 1, here 2)"
     ebsp policy show --json ./mine.so:damping=2 >show.json
-    json_true show.json '.options[0].value == "2" and .abi == [1, 7]'
+    json_true show.json '.options[0].value == "2" and .abi == [1, 8]'
 }
 
 @test "every policy of the build passes the conformance suite" {

@@ -108,7 +108,7 @@ told() {
     comm -23 page seen | grep -vxE -e 'note name|checkpoint_failed .*' \
         -e 'mix (blank|cut|generation|replaced)|end undone|ready other_build' \
         -e 'push (most|may_lead|stays|trial|unsettled|waited|whole|planned|work)' \
-        -e 'start (name|devices)|push spread|(commit|push|release) task' \
+        -e 'start (name|devices)|push (spread|wants_solos)|(commit|push|release) task' \
         -e '(lost|leave|retry|emulate|recover|joiner|plan) .*' \
         -e 'release (keep|lr_factor|batch|of|rest|rests|pause|recalls|trial)' | diff - /dev/null
 }

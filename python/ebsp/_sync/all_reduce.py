@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import math
+import os
 from time import monotonic
 from typing import Any, Callable, Protocol
 
@@ -16,8 +17,8 @@ from .._membership.metadata import Metadata, read_metrics
 from .._state.replica import Replica
 from .link import LinkWatch
 
-# The only member hears of a stop or a newcomer one step later if it does not
-# wait for the answer. So it does wait after a step of so many seconds.
+# Over a link the only member hears of a stop or a newcomer one step later if
+# it does not wait for the answer. So it waits after a step of so many seconds.
 _LONG_STEP = 1.0
 
 
@@ -44,6 +45,8 @@ class AllReduce:
         self._losses: list[float] = []
         self._link = LinkWatch(group, passes)
         self._called_at = -math.inf
+        self._is_near = os.getenv("EBSP_NEAR") == "1"
+        self._is_answer_due = False
 
     def add_loss(self, loss: float) -> None:
         """The next step reports the mean of these."""
@@ -96,13 +99,23 @@ class AllReduce:
         self._passes.end_step()
         self._group.call_ahead(n_batches, settle, **call)
 
+    def end_step(self) -> None:
+        """Within the coordinator's machine the answer to the only member has
+        come during the optimizer's step, so that need not lag."""
+        if self._is_answer_due:
+            self._is_answer_due = False
+            self._group.catch_up()
+
     def _collect(self, call: dict[str, Any]) -> Result:
         group, cuts = self._group, self._passes.new
         before, self._called_at = self._called_at, monotonic()
-        if (self._called_at - before < _LONG_STEP and group.may_answer_itself()
-                and not call["flags"] & _abi.COLLECT_TRIAL):
+        if (self._called_at - before < _LONG_STEP
+                and not call["flags"] & (_abi.COLLECT_TRIAL
+                                         | _abi.COLLECT_MOVES)
+                and group.may_answer_itself()):
             result = group.answer_itself(len(cuts), self._link.check_latency,
                                          **call)
+            self._is_answer_due = self._is_near
         else:
             result = group.call(**call)
         if result.counts:
