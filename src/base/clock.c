@@ -75,11 +75,23 @@ clock_sleep_until(int64_t t_ns)
         continue;
 }
 
+static int64_t
+shorten(int64_t time, const char *variable)
+{
+    const char *set = getenv(variable);
+    long ms = set ? strtol(set, NULL, 10) : 0;
+
+    return ms > 0 && ms < 1000 ? time * ms / 1000 : time;
+}
+
 int64_t
 clock_limit(int64_t limit)
 {
-    const char *set = getenv("EBSP_TEST_SECOND");
-    long ms = set ? strtol(set, NULL, 10) : 0;
+    return shorten(limit, "EBSP_TEST_SECOND");
+}
 
-    return ms > 0 && ms < 1000 ? limit * ms / 1000 : limit;
+int64_t
+clock_pause(int64_t pause)
+{
+    return shorten(clock_limit(pause), "EBSP_TEST_PAUSE");
 }

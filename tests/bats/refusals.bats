@@ -31,7 +31,7 @@ start() {
         -p asp --pace 20 "${@:2}"
     run=$!
     for ((rank = 1; rank <= $1; rank++)); do
-        within 60 has_had "$rank" push 1
+        within 60 has_had "$rank" push 1 || { cat log && return 1; }
     done
 }
 stop() {
@@ -70,7 +70,7 @@ keeps_waits() {
 
 @test "after a refusal one worker logs in for the whole host, and all come back" {
     start_sshd 127.0.0.1
-    EBSP_TEST_SECOND=40 start 4
+    EBSP_TEST_PAUSE=40 start 4
     revoke
     clients | xargs kill -KILL
     within 30 has_logged 2 'a new ssh connection fails'
@@ -87,7 +87,7 @@ keeps_waits() {
 # bats test_tags=extra
 @test "lost workers wait for a host that refuses the login, and use up no restarts" {
     start_sshd 127.0.0.1
-    EBSP_TEST_SECOND=100 start 4 --max-restarts 1
+    EBSP_TEST_PAUSE=100 start 4 --max-restarts 1
     revoke
     began=$SECONDS
     kill -KILL "$(pid_of 1)" "$(pid_of 2)" "$(pid_of 3)" "$(pid_of 4)"
@@ -124,7 +124,7 @@ keeps_waits() {
     requires command -v git
     start_sshd 127.0.0.1
     mkdir project
-    EBSP_TEST_SECOND=700 bg log ebsp run -r run -p asp --ssh "$sshd_client" --hosts 127.0.0.1:1 \
+    EBSP_TEST_PAUSE=700 bg log ebsp run -r run -p asp --ssh "$sshd_client" --hosts 127.0.0.1:1 \
         --send project -- sh -c "echo 1 >model && cd '$PWD' && exec ./client hold=1"
     run=$!
     wait_for run/log 'waiting for go' 60
@@ -141,7 +141,7 @@ keeps_waits() {
 # bats test_tags=extra
 @test "an sshd that drops every login is tried less often, and the run says why" {
     start_sshd 127.0.0.1
-    EBSP_TEST_SECOND=400 start 3
+    EBSP_TEST_PAUSE=400 start 3
     printf 'Host *\n    ProxyCommand true\n' >>"$sshd_dir/ssh_config"
     clients | xargs kill -KILL
     within 60 has_logged 4 'a new ssh connection fails'

@@ -62,7 +62,7 @@ gate_note_refusal(struct gate *g, const struct err *why, int64_t now)
     g->refusal = *why;
     if (now < g->barred_ns) /* this login began beside the one before it */
         return false;
-    g->barred_ns = now + clock_limit(wait_s * NS_PER_S);
+    g->barred_ns = now + clock_pause(wait_s * NS_PER_S);
     return ++g->n_refusals == 1;
 }
 
@@ -70,6 +70,6 @@ bool
 gate_note_drop(struct gate *g, int64_t now)
 {
     if (++g->n_drops >= GATE_FREE_DROPS)
-        g->paused_ns = now + clock_limit(DROP_WAIT_S * NS_PER_S);
+        g->paused_ns = now + clock_pause(DROP_WAIT_S * NS_PER_S);
     return g->n_drops == GATE_FREE_DROPS;
 }

@@ -3,9 +3,9 @@
 #include "base/str.h"
 #include "live/coordinator/coordinator_impl.h"
 
-#define FIRST_PAUSE_NS    clock_limit(NS_PER_S)
-#define SHORT_PAUSE_NS    clock_limit(4 * NS_PER_S)
-#define LAST_PAUSE_NS     clock_limit(30 * NS_PER_S)
+#define FIRST_PAUSE_NS    clock_pause(NS_PER_S)
+#define SHORT_PAUSE_NS    clock_pause(4 * NS_PER_S)
+#define LAST_PAUSE_NS     clock_pause(30 * NS_PER_S)
 #define PAUSES_PER_OUTAGE 30 /* a longer pause is this part of the outage */
 /* A restarted coordinator waits so long for joiners that it can do without. */
 #define JOINERS_NS clock_limit(30 * NS_PER_S)
