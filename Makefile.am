@@ -56,7 +56,8 @@ EXTRA_DIST += bench/README.md bench/internals.md bench/layers.md \
 	bench/advice.py bench/choice.py bench/device.py \
 	bench/ddp.py bench/growth.py bench/language.py bench/layers.py \
 	bench/memory_scripts.py bench/pytorch/wide.py \
-	bench/memory.py bench/own.py bench/own_data.py bench/start.py bench/step.py \
+	bench/memory.py bench/own.py bench/own_data.py bench/replay.py \
+	bench/start.py bench/step.py \
 	bench/race.py bench/race_heat.py bench/race_hosts.bash bench/race_job.py \
 	bench/race_faults.bash bench/race_faults.py \
 	bench/race_links.py bench/race_scenes.py bench/race_turns.py \

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import ctypes
 import random
 import sys
 from typing import Any, Dict, Iterator, Sequence
@@ -26,6 +27,8 @@ def check_position(state: Any) -> None:
 
 def are_equal(a: Any, b: Any) -> bool:
     """Compares two results of Generators.save."""
+    if a is b:
+        return True
     if isinstance(a, dict):
         return all(are_equal(a[key], b[key]) for key in a if key in b)
     if isinstance(a, tuple) and a and type(a[0]) is int:  # Python's state
@@ -50,8 +53,10 @@ class Generators:
     def load(self, states: dict[str, Any]) -> None:
         random.setstate(states["random"])
         if "numpy" in states and (numpy := sys.modules.get("numpy")):
-            check_position(states["numpy"])
-            numpy.random.set_state(states["numpy"])
+            check_position(state := states["numpy"])
+            if not isinstance(state, dict):  # it reads a list much faster
+                state = state[0], numpy.asarray(state[1]).tolist(), *state[2:]
+            numpy.random.set_state(state)
 
     def seed(self, seed: int) -> None:
         random.seed(seed)
@@ -76,3 +81,37 @@ class Generators:
         finally:
             states.update(self.save())
             self.load(own)
+
+
+class WatchedGenerators(Generators):
+    """For a look in every step. NumPy takes a hundred times longer to give its
+    state than its memory takes to compare, and most scripts never draw from
+    it. So results share that state, and nothing may change it."""
+
+    _words = b""  # of NumPy's generator, when it had the next
+    _state: Any = None
+
+    def save(self) -> dict[str, Any]:
+        words = _read_words()
+        if words and words == self._words:
+            return {"random": random.getstate(), "numpy": self._state}
+        states = super().save()
+        self._state = states.get("numpy")
+        # The words do not show the draw of a normal number that was kept.
+        self._words = b"" if words and self._state[3] else words
+        return states
+
+    def load(self, states: dict[str, Any]) -> None:
+        self._words = b""
+        super().load(states)
+
+
+def _read_words() -> bytes:
+    """The words and the position of NumPy's Mersenne Twister, if it uses one.
+    """
+    if not (module := sys.modules.get("numpy.random")):
+        return b""
+    bits = getattr(module, "get_bit_generator", object)()  # since NumPy 1.24
+    if not isinstance(bits, module.MT19937):
+        return b""
+    return ctypes.string_at(bits.ctypes.state_address, 4 * _TWISTER_WORDS + 4)

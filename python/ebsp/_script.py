@@ -56,8 +56,7 @@ def is_installed_file(file: str) -> bool:
 def _is_editable(module: str, file: str) -> bool:
     """Whether the code is neither of a library nor installed with Python, as
     the command of a tool is."""
-    return not (module.partition(".")[0] in LIBRARIES
-                or is_installed_file(file)
+    return not (_is_of_library(module) or is_installed_file(file)
                 or file.startswith(("<", os.path.dirname(os.__file__)))
                 or os.path.dirname(file) == os.path.dirname(sys.executable))
 
@@ -73,10 +72,15 @@ def get_module(frame: FrameType) -> str:
     return str(frame.f_globals.get("__name__"))
 
 
+@functools.lru_cache(maxsize=None)
+def _is_of_library(module: str | None) -> bool:
+    return str(module).partition(".")[0] in LIBRARIES
+
+
 def is_library(frame: FrameType) -> bool:
     """Whether the code only works for its caller. That of a trainer does not,
     because it has the loop."""
-    return get_module(frame).partition(".")[0] in LIBRARIES
+    return _is_of_library(frame.f_globals.get("__name__"))
 
 
 def find_caller(frame: FrameType) -> FrameType:
@@ -129,9 +133,12 @@ def describe_line(frame: FrameType) -> str:
 
 def find_site() -> Site:
     """Stands for the lines of the script that have led to this call."""
-    return tuple((id(frame.f_code), line)
-                 for frame, line in walk_callers()
-                 if not is_library(frame))
+    site, frame = [], sys._getframe().f_back
+    while frame:
+        if not _is_of_library(frame.f_globals.get("__name__")):
+            site.append((id(frame.f_code), frame.f_lineno))
+        frame = frame.f_back
+    return tuple(site)
 
 
 def owns_process() -> bool:

@@ -11,7 +11,7 @@ from fakes import send
 from ebsp._checks.datasets import Datasets
 from ebsp._data.draws import Draws
 from ebsp._data.epochs import Epochs, Progress
-from ebsp._generators import Generators
+from ebsp._generators import Generators, WatchedGenerators, are_equal
 from ebsp._group import events
 
 
@@ -119,3 +119,19 @@ def test_a_resumed_stream_that_the_script_changes_is_not_checked(data_vary):
     datasets.on_load(send(state), has_members=False)
     datasets.on_admission()
     assert group.judge.called == data_vary
+
+
+@pytest.mark.parametrize("draw", [random.random, np.random.random,
+                                  np.random.standard_normal])
+def test_a_quick_look_at_the_generators_is_never_stale(draw):
+    """Every second normal number changes nothing but a flag."""
+    watched, states = WatchedGenerators(), []
+    watched.seed(0)
+    for _ in range(4):
+        states.append(watched.save())
+        assert are_equal(states[-1], Generators().save())
+        draw()
+    for i in 2, 1, 0:
+        watched.load(states[i])
+        assert are_equal(watched.save(), states[i])
+    assert watched.save()["numpy"] is watched.save()["numpy"]

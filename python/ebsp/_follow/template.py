@@ -56,8 +56,9 @@ class _KeptTensor:
     number is kept, which is expanded without memory."""
 
     def __init__(self, x: Tensor, is_output: bool) -> None:
-        self._requires_grad, self._shape = x.requires_grad, x.shape
-        self._id = id(x)
+        self._id, self._shape = id(x), x.shape
+        self._leaf = (torch.empty(0, requires_grad=True) if x.requires_grad
+                      else None)
         self._is_reduced = (is_output and x.is_floating_point()
                             and x.numel() > _LARGE and not x.is_inference())
         x = x.detach()
@@ -70,9 +71,10 @@ class _KeptTensor:
         """`shapes` may have a new one under the id of the original."""
         shape = shapes.get(self._id, self._shape)
         skipped: Any = _Skipped
-        values = _resize(self._values, shape)
-        x: Tensor = (skipped.apply(values, torch.empty(0, requires_grad=True))
-                     if self._requires_grad else values.clone())
+        values = (self._values if shape is self._shape
+                  else _resize(self._values, shape))
+        x: Tensor = (values.clone() if self._leaf is None
+                     else skipped.apply(values, self._leaf))
         if not self._is_reduced:
             return x
         is_written = get_version(self._counter) != self._version
@@ -119,6 +121,7 @@ class Template:
         writer = _Writer(file, is_output)
         writer.dump(value)
         self._data, self._parts = file.getvalue(), writer.parts
+        self._is_tensor = type(value) is Tensor
         tensors = find_tensors(value)
         self._ids = list(map(id, tensors))
         # Whole numbers may be lengths or indices, which fit only these shapes.
@@ -129,8 +132,9 @@ class Template:
     def make(self, shapes: Sequence[Sequence[int]] = ()) -> Any:
         """Returns a new copy, which the script may change. Its tensors may get
         other shapes, in the order of `find_tensors`."""
-        return _Reader(self._data, self._parts,
-                       dict(zip(self._ids, shapes))).load()
+        new = dict(zip(self._ids, shapes))
+        return (self._parts[0].make(new) if self._is_tensor
+                else _Reader(self._data, self._parts, new).load())
 
 
 def keep(value: Any, is_output: bool = False) -> Template | None:
@@ -143,11 +147,12 @@ def keep(value: Any, is_output: bool = False) -> Template | None:
         return None
 
 
-def give_zeros(parameters: list[Tensor], zeros: dict[Tensor, Tensor]) -> None:
+def give_zeros(parameters: list[Tensor], zeros: dict[int, Tensor]) -> None:
     """Takes the place of a backward pass, for a gradient scaler or a log. The
-    dictionary keeps the gradients for the next call."""
+    dictionary keeps the gradients for the next call, by the parameters' ids.
+    """
     for x in parameters:
         if x.grad is None:
-            if x not in zeros:
-                zeros[x] = torch.zeros_like(x)
-            x.grad = zeros[x]
+            if (zero := zeros.get(id(x))) is None:
+                zero = zeros[id(x)] = torch.zeros_like(x)
+            x.grad = zero

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from typing import Any, Callable
 
-from .._generators import Generators, States, are_equal
+from .._generators import States, WatchedGenerators, are_equal
 from .journal import GENERATORS, Journal
 
 _BYTES = 10_000  # of both
@@ -15,7 +15,7 @@ class Draws:
     def __init__(self, journal: Journal,
                  is_replaying: Callable[[], bool]) -> None:
         self._journal, self._is_replaying = journal, is_replaying
-        self._generators = Generators()
+        self._generators = WatchedGenerators()
         self._left: States = {}  # by the last load
         self._are_used = False  # by a load or by the script
 

@@ -26,7 +26,7 @@ _TURNS = 1 << 40  # the numbers of pages that each training has
 # Large reads leave the last quarter of the journal to the small ones.
 _SMALL_BYTES, _LARGE_LIMIT = 256, _abi.JOURNAL_LIMIT * 3 // 4
 _ENTRY_BYTES = 20
-_LONE_SECONDS = 0.5  # for which a lead without company keeps its pages
+_WAIT_SECONDS = 0.5  # for which a lead may keep its pages
 # The keys besides those of the reads.
 CALLS_AGAIN, GENERATORS, SAMPLES, SEEDS, NEXT_LOSSES = range(5)
 # These modules read for their caller, and hand the numbers on.
@@ -105,24 +105,24 @@ class Journal:
         self._noted, self._n_bytes, self._answers = {}, 0, None
 
     def end_turn(self, is_live: bool, leads: bool,
-                 is_alone: bool = False) -> None:
-        """Only a live worker has made the turn for the first time. One that
-        `is_alone` sends many turns at once, which costs less."""
+                 may_wait: bool = False) -> None:
+        """Only a live worker has made the turn for the first time. A lead that
+        `may_wait` sends many turns at once, which costs less."""
         if not self.is_in_turn:
             return
         if is_live:
-            self._writer.keep(self._number, self._noted)
+            self._writer.keep(self._number, self._noted, self._n_bytes)
         self._number, self.is_in_turn = self._number + 1, False
         if not leads:
             self._writer.follow()
-        elif is_live and (not is_alone or self._writer.is_full
+        elif is_live and (not may_wait or self._writer.is_full
                           or monotonic() > self._due_at):
             self.send()
 
     def send(self) -> None:
         """This worker leads, and the run needs all turns that it has ended."""
         self._writer.send(self._number)
-        self._due_at = monotonic() + _LONE_SECONDS
+        self._due_at = monotonic() + _WAIT_SECONDS
 
     def refresh(self) -> None:
         """The lead has gone on."""

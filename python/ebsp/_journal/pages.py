@@ -18,6 +18,7 @@ from .._client.client import Client
 from .._error import Error
 
 _HEAD = struct.Struct("<QII")
+_EMPTY_BYTES = 100  # about those of a page without its values
 _MOST_UNSENT = 1024  # pages, which is more than a member can be ahead
 
 
@@ -86,14 +87,16 @@ class Writer:
 
     def __init__(self, client: Client) -> None:
         self._client = client
-        self._unsent: deque[Page] = deque(maxlen=_MOST_UNSENT)
+        # Numbers and trees, which take less time to pack many in a row.
+        self._unsent: deque[tuple[int, Any]] = deque(maxlen=_MOST_UNSENT)
         self._end: int | None = None  # of the journal, while this one leads
         self.size = 0  # with the pages that are kept
 
-    def keep(self, number: int, tree: Any) -> None:
+    def keep(self, number: int, tree: Any, n_bytes: int = 0) -> None:
+        """The tree has values of about this size, and must stay as it is."""
         if tree:
-            self._unsent.append(page := Page.of(number, tree))
-            self.size += page.size
+            self._unsent.append((number, tree))
+            self.size += _EMPTY_BYTES + n_bytes
 
     @property
     def is_full(self) -> bool:
@@ -111,11 +114,11 @@ class Writer:
             reader.skip_to(coming)
             self._end = reader.offset
             self._client.write_journal(self._end, b"")
-            while self._unsent and self._unsent[0].number <= reader.last:
+            while self._unsent and self._unsent[0][0] <= reader.last:
                 self._unsent.popleft()
         data = bytearray()
         while self._unsent:
-            number, content = page = self._unsent.popleft()
+            number, content = page = Page.of(*self._unsent.popleft())
             if self._end + len(data) + page.size <= _abi.JOURNAL_LIMIT:
                 data += _HEAD.pack(number, len(content), zlib.crc32(content))
                 data += content

@@ -57,7 +57,7 @@ class Replay:
         self._may_hold_up = True  # until it has done so, or has caught up
         self.is_on = False
         self.scope = contextlib.ExitStack()  # ends with the replay
-        self._zeros: dict[Tensor, Tensor] = {}  # by parameter
+        self._zeros: dict[int, Tensor] = {}  # see give_zeros
 
     # ---- the lead ----
 
@@ -224,7 +224,9 @@ class Replay:
                    self._zeros if self.is_on else {})
 
     def empty_step(self, opt: Optimizer) -> None:
-        self._replica.scalers.hide_gradients(list_parameters(opt))
+        """A replay leaves out the step itself."""
+        if not self.is_on:
+            self._replica.scalers.hide_gradients(list_parameters(opt))
 
     def count_step(self) -> None:
         self.steps += 1

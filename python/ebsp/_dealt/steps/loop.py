@@ -47,7 +47,7 @@ class Loop(loop.Loop):
         self._seed = torch.initial_seed()
         self._covered: weakref.WeakKeyDictionary[Optimizer, set[int]] = (
             weakref.WeakKeyDictionary())
-        self._zeros: dict[Tensor, Tensor] = {}  # gradients, by parameter
+        self._zeros: dict[int, Tensor] = {}  # see give_zeros
         self._own_outputs: list[Any] = []  # small ones, of the last own step
         self._rows = 0  # of the last forward pass
         self._pace = Pace(exchange)
