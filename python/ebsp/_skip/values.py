@@ -108,10 +108,11 @@ class Values:
         self._has_missed = True
 
     def end_batch(self) -> None:
-        """If the lead is lost, a member that splits calls has its values."""
+        """If the lead is lost, a member that splits calls has its values,
+        unless the script has lines for the lead alone."""
         group, is_live = self._group, self._run.membership.is_live
-        self._journal.end_turn(is_live, group.leads,
-                               group.size == 1 or self._loop.splits)
+        self._journal.end_turn(is_live, group.leads, group.size == 1 or (
+            self._loop.splits and not self._has_lead_part))
         self._has_followed |= is_live and not group.leads
         self._have_others_skipped |= (is_live and group.size > 1
                                       and self._loop.may_skip())
