@@ -202,6 +202,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_integrations/lightning/metrics.py \
 	python/ebsp/_integrations/lightning/strategy.py \
 	python/ebsp/_integrations/lightning/windows.py \
+	python/ebsp/_integrations/splitting.py \
 	python/ebsp/_interface.py \
 	python/ebsp/_journal/__init__.py \
 	python/ebsp/_journal/draws.py \

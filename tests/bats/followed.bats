@@ -7,6 +7,7 @@ load ebsp
 load python
 
 AGAIN='the workers start again and split calls, because'
+LATER='the workers split calls from now on, because'
 REPEATED='the script has gone on from the checkpoint of a finished training to another one'
 
 # alone CASE...: the reference.  Sets $command for a run of the same.
@@ -104,6 +105,11 @@ stops() {
     equals_alone
 }
 
+last_step_is_shared() {
+    jq_true -s 'map(select(.event == "push"))[-2:] |
+        .[0].rank != .[1].rank and all(.samples > 0)' run/events.jsonl
+}
+
 n_requests() { grep -c 'control.*checkpoint' run/log; }
 has_more_requests() { (($(n_requests) > $1)); }
 
@@ -117,28 +123,38 @@ saves() {
     hold "$1"
 }
 
+# is_back RANK: after the new start this worker has come to the training.
+is_back() {
+    sed -n '/so all start again/,$p' run/log | grep -e "rank=$1 waits to enter" -e " ready rank=$1 "
+}
+
 # goes_back CASE...: the cut of the first becomes wrong in step 11, between two requests for a checkpoint.
 goes_back() {
     alone "$@"
+    script_shares 1:1
     hold 9
     bg log ebsp run -r run -n 2 "${command[@]}"
     saves 12
     while_running grep -q '"event":"checkpoint"' run/events.jsonl
-    saves 99
+    saves 14
+    while_running is_back 0
+    while_running is_back 1
+    release
     finish "${pids[0]}"
     cat log
     [ "$status" -eq 0 ]
     grep "equal to $1" log
-    grep "one worker computes each mini-batch, because the first" log
+    grep "$LATER the first" log
     grep "stop cutting, so all start again: the run goes back by .* to run/checkpoint-" log
     json_true run/summary.json '.verdict.reasons ==
         ["the run could go back only to a checkpoint that may have wrong steps"]'
+    last_step_is_shared
     # A logger of Lightning takes a new folder at each start.
     diff <(cd alone && find . | sort) <(cd out && find . | grep -v version_1 | sort)
 }
 
 # bats test_tags=extra
-@test "Lightning goes back to a checkpoint for that, and stops cutting" {
+@test "Lightning goes back to a checkpoint for that, and splits its calls" {
     goes_back warmed_up
 }
 
@@ -147,28 +163,20 @@ goes_back() {
     goes_back late
 }
 
-last_step_is_shared() {
-    jq_true -s 'map(select(.event == "push"))[-2:] |
-        .[0].rank != .[1].rank and all(.samples > 0)' run/events.jsonl
-}
-
 # bats test_tags=extra
 @test "the next trainer is cut again" {
-    script_shares 1:1
     goes_back warmed_up plain
     grep "equal to plain" log
-    last_step_is_shared
 }
 
 # bats test_tags=extra
-@test "a second trainer goes back to its own checkpoint, and stops cutting" {
+@test "a second trainer goes back to its own checkpoint, and splits its calls" {
     alone stopping warmed_up
     script_shares 1:1
     expect 0 run -r run -n 2 --checkpoint-every 1 "${command[@]}"
     stdout_has "equal to warmed_up"
-    stderr_has "one worker computes each mini-batch, because the first"
+    stderr_has "$LATER the first"
     json_true run/summary.json '.verdict.reasons | any(contains("may have wrong steps"))'
-    run ! last_step_is_shared
 }
 
 # bats test_tags=extra
@@ -197,22 +205,35 @@ last_step_is_shared() {
 }
 
 # bats test_tags=extra
-@test "a cut trainer is repeated only for wrong steps, so no cut counts after it whose first test is unclear" {
+@test "after a cut trainer one whose first test is unclear splits its calls without a new start" {
     alone plain slight
     script_shares 1:1
     expect 0 run -r run -n 2 "${command[@]}"
-    stderr_has "one worker computes each mini-batch, because cutting changes the gradient by little"
+    stderr_has "$LATER cutting changes the gradient by little"
     equals_alone
+    last_step_is_shared
 }
 
 # bats test_tags=extra
-@test "nor does one that BatchNorm would spoil" {
+@test "so does one that BatchNorm would spoil" {
     alone plain penalty
     script_shares 1:1
     expect 0 run -r run -n 2 "${command[@]}"
-    stderr_has "one worker computes each mini-batch, because the loss has a second derivative"
+    stderr_has "$LATER the loss has a second derivative"
     stdout_has "result: no difference found"
     equals_alone
+    last_step_is_shared
+}
+
+# bats test_tags=extra
+@test "such a trainer makes a step again if a worker is lost in it" {
+    alone stopping coupled
+    script_shares 1:1
+    touch die
+    expect 0 run -r run -n 2 "${command[@]}"
+    stderr_has "$LATER"
+    stdout_has "equal to coupled"
+    json_true run/summary.json '.workers_lost == 1'
 }
 
 # bats test_tags=extra

@@ -76,7 +76,7 @@ _output:       helpers _patch _client _advice _process _claim _group _data
                _membership _sync _lockstep _proof
 _integrations: helpers _patch _objects _tree _process _claim _group _state
                _data _membership _collectives _loop _accumulation _lockstep
-               _proof
+               _follow _split _proof
 _dealt:        helpers _patch _client _advice _process _device _state _data
                _journal _follow _output
 _ddp:          helpers _patch _host _client _tree _advice _process _device

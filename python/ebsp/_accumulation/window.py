@@ -7,7 +7,7 @@ passes. It shows which mini-batches nobody has computed, as those of a lost
 worker. The members then compute these and all-reduce once more, so the model
 stays the same. The loss of a share may depend on the other shares, as by its
 divisor. So if the mini-batches were cut, the members drop their gradient and
-compute all again.
+compute all again. So they do if they have split its calls.
 """
 from __future__ import annotations
 
@@ -54,6 +54,15 @@ class Statistics(Protocol):
     def compose(self, own: Any, ranks: Collection[int | None]) -> None: ...
 
 
+class Account(Protocol):
+    """See _split/account.py."""
+
+    is_idle: bool
+
+    def tell(self) -> Any: ...
+    def hear(self, told: dict[int, Any]) -> None: ...
+
+
 class _Piece(NamedTuple):
     """The rows of a mini-batch that one rank computes."""
 
@@ -71,6 +80,8 @@ class Window:
         self._context, self._plan, self._cuts = context, plan, cuts
         self.slicer = context.feed.slicer
         self.is_whole = cuts[0].is_whole
+        self.is_split = False  # the calls of its only mini-batch
+        self._account: Account | None = None
         self._length = sum(cut.size > 0 for cut in cuts)
         self.largest = max(cut.n_rows for cut in cuts)
         self.ends_epoch = not context.feed.has_next()
@@ -121,7 +132,11 @@ class Window:
         its passes. What a lost member has left then goes into later windows,
         as it does in local steps."""
         self._accumulator, self._is_local = accumulator, is_local
-        if statistics and self.is_whole and not is_local:
+        if (self._plan.may_split and self._is_redone() and self._group.size > 1
+                and len(self._cuts) == 1
+                and self._group.cutter.can_all_hold(self._cuts[0])):
+            self._split()
+        elif statistics and self.is_whole and not is_local:
             self._statistics = statistics
             statistics.begin_window()
         self.is_due = True
@@ -157,6 +172,32 @@ class Window:
 
     def _is_redone(self) -> bool:
         return bool(self._accumulator) and not self._is_local
+
+    # ---- split calls ----
+
+    def _split(self) -> None:
+        """The mini-batch is the lead's, but each member has a piece of it."""
+        group, (cut,) = self._group, self._cuts
+        whole = group.cutter.give(cut, group.lead)
+        cut.parts, cut.count, cut.is_whole = whole.parts, whole.count, True
+        self.is_whole = self.is_split = True
+        self._pieces = [_Piece(0, rank, cut.parts.get(rank, range(0)))
+                        for rank, *_ in group.cutter.latest]
+
+    def follow(self, account: Account) -> None:
+        """Comes before the forward pass whose calls are split."""
+        self._account = account
+        self._passes.restate(is_whole=account.is_idle)
+
+    def share_pass(self, shared: Cut | None) -> None:
+        """The gradient of each member counts in the backward pass that begins.
+        The first one tells how the calls were divided."""
+        self._passes.state(replace(self._passes.current, weight=1.0,
+                                   is_split=True))
+        if shared:
+            self._passes.restate(count=shared.count)
+            self._pieces = [x._replace(rows=shared.parts.get(x.rank, range(0)))
+                            for x in self._pieces if x.rank is not None]
 
     # ---- tokens ----
 
@@ -351,6 +392,7 @@ class Window:
         return {"logged": self._context.metrics.send(),
                 "tokens": self._ahead.own_tokens if self._ahead else [],
                 "asks for cut": self._asks_for_cut,
+                "split": self._account and self._account.tell(),
                 "computed": self._grants and [
                     (x.batch, self._extra_tokens.get(x.batch, 0))
                     for x in self._grants.computed]}
@@ -361,6 +403,9 @@ class Window:
             self._context.metrics.receive(x["logged"] for x in told.values())
         if any(x["asks for cut"] for x in told.values()):
             self._group.cutter.start_cutting(result.first)
+        if account := self._account:
+            account.hear({rank: x["split"] for rank, x in told.items()})
+            self._account = None
         if ahead := self._ahead:
             ahead.take_tokens({rank: x["tokens"] for rank, x in told.items()})
             self._ahead = None
@@ -423,6 +468,9 @@ class Window:
     def _announce_weights(self) -> None:
         """Mini-batches that the window has adopted do not make the gradient
         larger."""
+        if self.is_split:
+            self._passes.weigh_window((1, 1 / len(self._pieces)))
+            return
         if self._grants:
             sizes = [x.cut.count for x in self._grants.computed]
             self._passes.count_granted(sizes)
@@ -450,7 +498,8 @@ class Window:
 
     def _is_void(self, missing: list[_Piece]) -> bool:
         """Whether the other shares are of no use without these pieces."""
-        return bool(missing) and not self.is_whole and self._is_redone()
+        return (bool(missing) and (self.is_split or not self.is_whole)
+                and self._is_redone())
 
     def _repeat(self, missing: list[_Piece]) -> None:
         """The run has counted the samples of the other pieces already."""
@@ -464,6 +513,7 @@ class Window:
             for x in self._own if x.cut.count for row in x.cut.own))
 
     def _cut_anew(self) -> None:
+        self.is_split = False
         self._own.clear()
         self._pieces = self._divide([_Piece(i, None, range(cut.n_rows))
                                      for i, cut in enumerate(self._cuts)])

@@ -48,6 +48,7 @@ class Plan(NamedTuple):
     may_cut: bool = True  # if no member can hold a whole one
     may_start_cutting: bool = False  # see Cutter.start_cutting
     may_stop_cutting: bool = False  # see Cutter.stop_cutting
+    may_split: bool = False  # the calls, where one member would get all rows
     needs_counts: bool = False  # the loop must know its passes in advance
     # With this, a window begins with the tokens of all its mini-batches known.
     count_tokens: Callable[[Any], int | None] | None = None
@@ -292,6 +293,14 @@ class Cutter:
     def can_hold(self, size: int) -> bool:
         """Whether some member can compute a whole mini-batch of this size."""
         return any(_list_able(self.latest, size))
+
+    def can_all_hold(self, cut: Cut) -> bool:
+        """Whether each member has loaded all rows, if only as a dummy batch,
+        and can compute them."""
+        return (cut.is_undivided
+                and (cut.is_whole or self.has_stopped_dividing(cut.key))
+                and not any(0 < most < cut.n_rows
+                            for *_, most in (*cut.shares, *self.latest)))
 
     def is_able(self, size: int, shares: Shares) -> bool:
         """Whether this worker may do so in a window that was cut by these

@@ -173,8 +173,8 @@ class Group:
 
     def allow_going_back(self, is_allowed: Callable[[], bool],
                          has_journal: bool = True) -> None:
-        """See `avoid`. Split calls would replay the steps of a checkpoint. So
-        without a journal the run goes on from there without cuts instead."""
+        """See `avoid`. A plain loop would replay the steps of a checkpoint.
+        So without a journal a trainer's adapter splits the calls instead."""
         self._may_go_back, self.has_journal = is_allowed, has_journal
 
     def put_off_checkpoints(self, may_save: Callable[[], bool]) -> None:
@@ -535,11 +535,12 @@ class Group:
                        "a checkpoint that may have wrong steps",
                        can_check=False)
         if stops_cutting:
-            self.warn_of_obstacle(
-                f"one worker computes each mini-batch, because {cause}: "
-                "start anew with --mini-batches split")
+            self.tell_of_splitting(cause)
         self.client.report(_abi.REPORT_SPLITS, cause,
                            _abi.RESULT_NO_CUTS if stops_cutting else 0)
+
+    def tell_of_splitting(self, cause: str) -> None:
+        self.warn(f"the workers split calls from now on, because {cause}")
 
     def may_start_splitting(self) -> bool:
         return self.can_go_back and _process.may_choose_split()

@@ -5,7 +5,7 @@ A window states its passes. Those of any other loop are guessed.
 """
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 from .. import _abi
@@ -104,6 +104,10 @@ class Passes:
 
     def state(self, coming: Pass) -> None:
         self.current = coming
+
+    def restate(self, **fields: Any) -> None:
+        """The next step reports its only mini-batch with these fields."""
+        self.new[-1] = replace(self.new[-1], **fields)
 
     def add_samples(self, n: int) -> None:
         """This worker computes so many in place of a lost one."""

@@ -101,6 +101,12 @@ def wrap_calls(observer: Observer, below: Observer | None = None) -> None:
         losses.keep_scriptable(torch._C._nn, name)
 
 
+def wrap_modules(observer: Observer) -> None:
+    plain = torch.nn.Module.__call__
+    names.assign(torch.nn.Module, "__call__",
+                 _observe(plain, plain, observer, observer))
+
+
 def _observe(own: _Function, plain: _Function, observer: Observer,
              below: Observer, is_method: bool = True) -> Any:
     """A call that is of no interest to either observer goes straight to

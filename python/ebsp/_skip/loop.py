@@ -59,8 +59,7 @@ class Loop(loop.Loop):
         self._membership, self._replica = run.membership, replica
         self._note_forward, self._lose_samples = note_forward, lose_samples
         self._has_loader = has_loader
-        self.split = split_calls.Calls(run, lambda: replica.seed,
-                                       readings.is_of_loop,
+        self.split = split_calls.Calls(run, readings.is_of_loop,
                                        lambda: self.accumulates)
         # L-BFGS decides by each loss, and without an optimizer of PyTorch no
         # step shows where an accumulation ends.

@@ -111,11 +111,10 @@ class _Agreed(NamedTuple):
 class Calls:
     """See loops.Observer and call.Owner."""
 
-    def __init__(self, run: TorchRun, seed: Callable[[], int],
-                 is_of_loop: Callable[[], bool],
+    def __init__(self, run: TorchRun, is_of_loop: Callable[[], bool],
                  accumulates: Callable[[], bool]) -> None:
         self.run, self._group = run, run.group
-        self._seed, self._is_of_loop = seed, is_of_loop
+        self._is_of_loop = is_of_loop
         self.channel = Channel(run)
         self.account = Account(run, accumulates)
         self.passes = Passes(run, self.channel, self.account)
@@ -152,6 +151,10 @@ class Calls:
         self.channel.begin_batch()
         self.account.begin_batch()
         self._switch(is_on)
+
+    def pause(self) -> None:
+        """No call is split until the next mini-batch."""
+        self._switch(False)
 
     def begin_evaluation(self) -> None:
         """Calls without gradients are split until the next mini-batch."""
@@ -443,7 +446,7 @@ class Calls:
         parts = divide(self._group, n_rows, plan.least) if n_rows else {}
         if sum(map(len, parts.values())) < n_rows:  # there is no room for all
             parts = {}
-        return Task(digest([self._seed(), self._batch, kind.code,
+        return Task(digest([self.run.seed, self._batch, kind.code,
                             self._counts[kind.code], form,
                             list(map(len, parts.values()))]) >> 1, plan, parts)
 

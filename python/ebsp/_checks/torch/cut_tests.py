@@ -86,7 +86,7 @@ class CutTests(Listener):
         if is_turn:
             cause = self._find_cause(window, task, may_start_again)
             if may_stop:
-                self._agree(cause)
+                self._agree(cause, planner.plan.may_split)
         elif may_start_again and window.largest >= _LEAST_SAMPLES:
             # The other workers may come when that is too late.
             self._find_cause(window, task, may_start_again)
@@ -107,14 +107,15 @@ class CutTests(Listener):
             and may_split() and not self._run.stepping.are_local)
         return not self._is_awaited
 
-    def _agree(self, own: Cause | None) -> None:
+    def _agree(self, own: Cause | None, splits: bool) -> None:
         """The members hear whether any comparison has failed."""
         group = self._group
         told, uncut = zip(*group.gather("the test of cut mini-batches", [
             own and own.name, group.cutter.uncut]).values())
         if any(told):
             group.cutter.stop_cutting(max(uncut))
-            self._explain_stop(next(x for x in Cause if x.name in told))
+            self._explain_stop(next(x for x in Cause if x.name in told),
+                               splits)
 
     def _make_whole(self, window: Window, own: Task) -> Any:
         """A dummy batch takes as many rows as in later steps, because the loss
@@ -287,14 +288,17 @@ class CutTests(Listener):
                 _abi.REPORT_UNCHECKED, "the trainer keeps state between its "
                 "passes, which a test of cut mini-batches would disturb")
 
-    def _explain_stop(self, cause: Cause) -> None:
+    def _explain_stop(self, cause: Cause, splits: bool) -> None:
         """Mini-batches are whole from the one in hand on."""
         self._cause = cause
         if self._has_cut:
             self._doubt_earlier_steps()
-        self._group.warn_of_obstacle(
-            f"one worker computes each mini-batch, because {cause.value}: "
-            f"{REMEDIES[cause].for_trainer}")
+        if splits:
+            self._group.tell_of_splitting(cause.value)
+        else:
+            self._group.warn_of_obstacle(
+                f"one worker computes each mini-batch, because {cause.value}: "
+                f"{REMEDIES[cause].for_trainer}")
         if cause is Cause.CARRIED_STATE:  # which a worker that rests misses
             self._group.count_watched()
 

@@ -18,6 +18,7 @@ from torch import Tensor
 from ..._accumulation.window import Window
 from ..._lockstep.torch import trainers
 from ..._lockstep.torch.run import TorchRun
+from ..splitting import Splitting
 from . import transformers, trl
 from .inputs_watch import InputsWatch
 from .metrics import SubclassMetrics
@@ -36,6 +37,7 @@ class Turns:
             trainer, reader, run.group,
             lambda: self._is_in_step and run.collectives.has_own_batch)
         self._planner = trainers.Planner(run)
+        run.listeners.append(Splitting(run))
         self._is_coupled = (transformers.balances_experts(trainer)
                             or trl.averages_completions(trainer))
         self._n_left = 0  # turns of the window

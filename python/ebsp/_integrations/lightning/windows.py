@@ -24,6 +24,7 @@ from ..._group.group import Group
 from ..._lockstep.torch import trainers
 from ..._lockstep.torch.run import TorchRun
 from ..._state.torch.changes import describe
+from ..splitting import Splitting
 from . import lightning
 
 _Function = Callable[..., Any]
@@ -95,6 +96,7 @@ class Turns:
         self._module, self._run = module, run
         self._step, self._backward = step, backward
         self._planner = trainers.Planner(run)
+        run.listeners.append(Splitting(run))
         self.window: Window | None = None
         self._turn = 0
         self.is_idle = False  # this turn has no pass

@@ -97,6 +97,11 @@ class TorchRun(LockstepRun):
         # A decorator would import the compiler together with this package.
         self._gather = pytorch.uncompiled(self._gather_any)
 
+    @property
+    def seed(self) -> int:
+        """All members have the same."""
+        return self._replica.seed
+
     def _map_memory(self, client: Client) -> Mapped:
         return map_memory(client, self.tensors.devices,
                           lambda text: self.group.warn(text))

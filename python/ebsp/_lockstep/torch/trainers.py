@@ -103,7 +103,9 @@ class Planner:
         self.plan = Plan(
             size, end, is_whole, count_tokens=count_tokens,
             may_start_cutting=is_whole and option != "whole",
-            may_stop_cutting=size == 1 and not needs_cut and option != "cut")
+            may_stop_cutting=size == 1 and not needs_cut and option != "cut",
+            may_split=(size == 1 and not needs_cut and option == "auto"
+                       and may_split()))
         assert run.windowing
         return run.windowing.iterate(self.plan, skip)
 
@@ -113,7 +115,7 @@ class Planner:
                 and self._run.group.cutter.can_hold(self._largest))
 
     def can_start_again(self) -> bool:
-        """Whether it costs little to begin anew with split calls. No step is
+        """Whether it costs little to begin anew as a plain loop. No step is
         wrong yet, so that is not worth a risk to the script's variables."""
         return (self._run.group.count_steps() < _EARLY_STEPS
                 and self._can_split() and _process.repeats_exactly())
