@@ -28,3 +28,15 @@ def test_only_a_lasting_loss_by_latency_is_told(monkeypatch, steps, warns):
         if size == 1:
             watch.check_latency(mock.Mock(transfer_ns=1e6 * trip))
     assert group.warn.called == warns
+
+
+@pytest.mark.parametrize("trip, warns", [(200, True), (50, False)])
+def test_a_member_that_waits_for_each_answer_is_told_sooner(monkeypatch, trip,
+                                                            warns):
+    group, clock = mock.Mock(n_changes=0), mock.Mock(return_value=0)
+    monkeypatch.setattr(link, "monotonic_ns", clock)
+    watch = link.LinkWatch(group, mock.Mock())
+    for _ in range(60):
+        clock.return_value += 1e6 * (1000 + trip)
+        watch.check_latency(mock.Mock(transfer_ns=1e6 * trip), has_waited=True)
+    assert group.warn.called == warns

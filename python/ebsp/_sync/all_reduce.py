@@ -118,6 +118,8 @@ class AllReduce:
             self._is_answer_due = self._is_near
         else:
             result = group.call(**call)
+            if group.size == 1:
+                self._link.check_latency(result, has_waited=True)
         if result.counts:
             self._metadata.read(result)
             self._settle(cuts, result)

@@ -12,7 +12,9 @@ from .._group.group import Group, Result
 from .._group.passes import Passes
 
 _IDLE_SHARE = 0.25  # of the time, which all-reduces without a step may take
-_LONE_SHARE = 0.9  # of a step; with such a round trip the only member waits
+# Of the time between two calls of the only member. A longer round trip delays
+# it: if it goes on meanwhile, and if it waits for each answer.
+_LONE_SHARES = 0.9, 0.1
 _LONE_CALLS = 50  # are judged together; a policy's trial has fewer
 _LINK_NS = 3e6  # a round trip within one machine is shorter
 
@@ -42,10 +44,9 @@ class LinkWatch:
             self._group.warn("gradients that only accumulate take much time "
                              f"on this link: {advice}")
 
-    def check_latency(self, result: Result) -> None:
+    def check_latency(self, result: Result, has_waited: bool = False) -> None:
         """The only member reports a step when it has the answer to the last.
-        A longer round trip than a step makes it slower than the script alone.
-        """
+        A long round trip makes it slower than the script alone."""
         if self._n_changes != self._group.n_changes:  # it has had company
             self._n_changes = self._group.n_changes
             self._answers.clear()
@@ -57,7 +58,7 @@ class LinkWatch:
         step_ns = median(b - a for a, b in pairwise(times))
         self._answers.clear()
         if os.getenv("EBSP_NEAR") != "1" and median(trips) > max(
-                _LONE_SHARE * step_ns, _LINK_NS):
+                _LONE_SHARES[has_waited] * step_ns, _LINK_NS):
             self._group.warn(
                 "the only worker that trains waits for its link, so it is "
                 "slower than the script alone: start `ebsp run` on that "
