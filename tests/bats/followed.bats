@@ -14,7 +14,7 @@ REPEATED='the script has gone on from the checkpoint of a finished training to a
 alone() {
     need_newest_python
     cases=("$@")
-    command=(-p "$EBSP_BUILDDIR/tests/tools/restless.so" --
+    command=(-p "${policy:-$EBSP_BUILDDIR/tests/tools/restless.so}" --
         "$python" "$programs/followed.py" "$@")
     ALONE=1 "$python" "$programs/followed.py" "$@"
 }
@@ -159,8 +159,8 @@ goes_back() {
 }
 
 # bats test_tags=extra
-@test "so does the Trainer" {
-    goes_back late
+@test "so does the Trainer, and balance gives each worker a share" {
+    policy=balance goes_back late
 }
 
 # bats test_tags=extra
@@ -216,8 +216,7 @@ goes_back() {
 
 # bats test_tags=extra
 @test "so does one that BatchNorm would spoil" {
-    alone plain penalty
-    script_shares 1:1
+    policy=balance alone plain penalty
     expect 0 run -r run -n 2 "${command[@]}"
     stderr_has "$LATER the loss has a second derivative"
     stdout_has "result: no difference found"

@@ -170,7 +170,7 @@ struct run_lockstep {
     uint32_t avoided;       /* EBSP_RESULT_NO_* */
     bool has_failed_cut;    /* so NO_CUTS holds only in this training */
     bool starts_again;      /* the members do, to divide in another way */
-    bool undoes_cuts;       /* that way has no cuts, and splits no calls */
+    bool undoes_cuts;       /* that way keeps the job, and has no cuts */
     bool has_lacked_memory; /* some program has */
 
     struct slot_lockstep slot[]; /* the workers' slots point here */

@@ -86,14 +86,16 @@ lockstep_get_transfer(const struct worker_slot *w)
     return ns > 0 ? ns : 0;
 }
 
-/* The smallest share that the program computes, if only as a dummy batch. */
+/* The smallest share that the program computes, if only as a dummy batch.
+ * After a failed cut it splits calls, and so takes any share. */
 static uint32_t
 get_least(const struct worker_slot *w)
 {
     const struct coordinator *co = w->coordinator;
     uint32_t least = co->c.job->program.model.least, safe = 0;
 
-    if (co->lockstep->avoided & EBSP_RESULT_NO_CUTS)
+    if (co->lockstep->avoided & EBSP_RESULT_NO_CUTS &&
+        !co->lockstep->has_failed_cut)
         safe = (uint32_t)fmin((double)w->lockstep->call.total, INT32_MAX);
     else if (co->lockstep->avoided & EBSP_RESULT_NO_SINGLES)
         safe = 2;
