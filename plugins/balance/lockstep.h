@@ -26,10 +26,12 @@
 #include <ebsp/policy.h>
 
 #define KEPT_SPLITS 8
-#define GROWTH      1.5 /* of a share beyond the largest one so far */
-#define COMPILE_NS  1e9 /* a new size that costs less has compiled nothing */
-#define NOISY_NS    2e9 /* a busy machine may lose so much time by chance */
-#define FEW_ROUNDS  3   /* of a steady and certain waste, before a rest */
+#define KEPT_SOLOS  3
+#define MARGIN      0.03 /* a choice has to be so much faster */
+#define GROWTH      1.5  /* of a share beyond the largest one so far */
+#define COMPILE_NS  1e9  /* a new size that costs less has compiled nothing */
+#define NOISY_NS    2e9  /* a busy machine may lose so much time by chance */
+#define FEW_ROUNDS  3    /* of a steady and certain waste, before a rest */
 /* The hooks and copies of an exchange count as computing, and may take so long
  * in each round. */
 #define HIDDEN_NS 5e6
@@ -98,12 +100,16 @@ struct probe {
 /* See solo.c. */
 struct solo {
     uint32_t n;         /* that were timed */
+    uint32_t n_won;     /* wins against their rivals, in a row */
+    double rival_ns;    /* the time of all together, before the last */
     uint32_t worker;    /* the lead at that time */
     uint64_t total;     /* its samples */
-    double ns;          /* the longest time for these */
+    uint64_t round;     /* n_rounds at the last */
     int is_on;          /* the next round is one */
     uint32_t n_awaited; /* solos whose pushes have not come yet */
     struct stake stake; /* before the first */
+
+    double ns[KEPT_SOLOS]; /* a ring of their times */
 };
 
 struct lockstep {
@@ -135,6 +141,7 @@ struct lockstep {
     /* rest.c */
     struct wasted_time by_workers, by_lead;
     struct wasted_time possible; /* the most that by_workers may be */
+    double best_ns;     /* of all workers with the best split, at present */
     double together_ns; /* before the last rest; 0: nothing is to be compared */
     double saved_ns;    /* by the last rest; below 0 it has cost time */
     uint32_t n_mistakes; /* rests that have turned out to cost time */
@@ -215,6 +222,8 @@ int probe_choose(struct balance *b);
 int solo_choose(struct balance *b);
 /* Returns true if it has taken the push, whose time fits no other share. */
 int solo_observe(struct balance *b, const struct ebsp_event *e);
+/* True if solos have just shown that the lead is faster alone. */
+int solo_is_won(const struct balance *b, const struct worker *lead);
 /* True if the worker is to have no samples in the next round. */
 int solo_spares(const struct balance *b, uint32_t worker);
 /* Returns the worker's time for all shares, with copies that it would

@@ -18,7 +18,6 @@
 #include <math.h>
 #include <stdio.h>
 
-#define MARGIN 0.03 /* a choice has to be so much faster */
 /* The time of fewer machines is only predicted, so it counts as longer. */
 #define DOUBT 0.07
 
@@ -580,7 +579,7 @@ rest_choose(struct balance *b)
     struct choice c;
     double together_ns;
     uint32_t n;
-    int may_act;
+    int may_act, is_ripe;
 
     if (!b->leaves_out)
         return 0;
@@ -589,7 +588,7 @@ rest_choose(struct balance *b)
     may_act = lead && rest_is_possible(b);
     if (may_act && b->lockstep.window > 0)
         send_spare_to_rest(b, lead);
-    together_ns = get_time_together(b, &n);
+    b->lockstep.best_ns = together_ns = get_time_together(b, &n);
     /* A round that is not timed, like a short last window, proves nothing. */
     if (!lead || lead->lockstep.rests || n < 2 || get_last_round(b) == 0)
         return 0;
@@ -597,7 +596,12 @@ rest_choose(struct balance *b)
         tell_of_lead(b, lead, together_ns,
                      fmin(together_ns, find_choice(b, together_ns, 0).most_ns));
     c = find_choice(b, together_ns, 0);
-    if (!is_due(b, &c, together_ns) || !may_act)
+    is_ripe = is_due(b, &c, together_ns);
+    if (!is_ripe && solo_is_won(b, lead)) {
+        c = leave_alone(b, lead);
+        is_ripe = 1;
+    }
+    if (!is_ripe || !may_act)
         return 0;
     EACH_TAKING_PART (w, b)
         if (c.only)

@@ -4,9 +4,11 @@
  * No share shows how fast a worker is alone.  Dividing a pass takes time that
  * passes for computing, and the kernels of a GPU may wait for their launches.
  * A rest would show it, but the others must then catch up.  So if much time is
- * at stake, they get no samples for a single round.  A lead that wins this solo
- * gets a second one before the others have to rest, because its mini-batch may
- * have been a short one.
+ * at stake, they get no samples for a single round.  One solo proves little,
+ * because its mini-batch may be a short one, and a busy machine changes its
+ * speed.  So a lead that wins goes on in every second round, and after three
+ * wins in a row the others rest.  One that loses by little is tried again,
+ * after pauses that double.
  *
  * A run that only estimates its gain asks for solos.  It gets one in every
  * second round, because two in a row would make the others leave. */
@@ -14,8 +16,10 @@
 
 #include <math.h>
 
-#define MOST_SOLOS     2
 #define LEAST_STAKE_NS 1e8
+#define LONGEST_PAUSE  128 /* rounds */
+#define WINS           3
+#define CLEAR_WIN      1.25 /* a solo that is so much faster counts twice */
 /* The time of such a lead alone is no standard for the run. */
 #define TOO_SLOW 1.25
 
@@ -51,13 +55,46 @@ find_soloist(struct balance *b)
     return NULL;
 }
 
+/* The median of the latest, or the longer one of two. */
+static double
+get_usual(const struct solo *s)
+{
+    double least = INFINITY, most = 0, sum = 0;
+
+    for (uint32_t i = 0; i < s->n && i < KEPT_SOLOS; i++) {
+        least = fmin(least, s->ns[i]);
+        most = fmax(most, s->ns[i]);
+        sum += s->ns[i];
+    }
+    return s->n < KEPT_SOLOS ? most : sum - least - most;
+}
+
+/* The first solo is slow, and so may lose by SLACK. */
+static int
+is_due_again(const struct balance *b, double together_ns)
+{
+    const struct solo *s = &b->lockstep.solo;
+    double pause = fmin(exp2(s->n), LONGEST_PAUSE);
+
+    if ((1 - SLACK) * s->ns[(s->n - 1) % KEPT_SOLOS] > together_ns)
+        return 0;
+    return s->n == 1 || (s->n_won > 0 && s->n_won < WINS) ||
+           (double)(b->lockstep.n_rounds - s->round) >= pause;
+}
+
+static double
+get_rival(const struct balance *b, double round_ns)
+{
+    return fmin(round_ns, b->lockstep.best_ns);
+}
+
 static int
 is_due(struct balance *b, const struct member *lead, double round_ns)
 {
     struct solo *s = &b->lockstep.solo;
 
     if (s->n > 0)
-        return s->n < MOST_SOLOS && b->lockstep.possible.n > 0;
+        return is_due_again(b, get_rival(b, round_ns));
     stake_count(&s->stake, lead, (double)lead->last_share, round_ns);
     return b->lockstep.possible.n > 0 ||
            stake_is_high(&s->stake, LEAST_STAKE_NS);
@@ -82,6 +119,7 @@ solo_choose(struct balance *b)
     if (!is_asked(lead) && !is_due(b, &lead->lockstep, round_ns))
         return s->n > 0 && is_rest_near(&b->lockstep.by_workers);
     s->worker = (uint32_t)(lead - b->workers);
+    s->rival_ns = get_rival(b, round_ns);
     s->is_on = 1;
     s->n_awaited++;
     return 1;
@@ -92,16 +130,28 @@ int
 solo_observe(struct balance *b, const struct ebsp_event *e)
 {
     struct solo *s = &b->lockstep.solo;
+    double ns = (double)(e->compute_ns + e->data_ns) / (double)e->steps;
 
     if (s->n_awaited == 0 || e->worker != s->worker ||
         e->samples != e->steps * e->total)
         return 0;
     s->n_awaited--;
-    s->n++;
     s->total = e->total;
-    s->ns =
-        fmax(s->ns, (double)(e->compute_ns + e->data_ns) / (double)e->steps);
+    s->round = b->lockstep.n_rounds;
+    s->ns[s->n++ % KEPT_SOLOS] = ns;
+    if ((1 + MARGIN) * ns < s->rival_ns)
+        s->n_won += CLEAR_WIN * ns < s->rival_ns ? 2 : 1;
+    else
+        s->n_won = 0;
     return 1;
+}
+
+/* A run that has asked for the solos needs all of them. */
+int
+solo_is_won(const struct balance *b, const struct worker *lead)
+{
+    return b->lockstep.solo.n_won >= WINS && !is_asked(lead) &&
+           solo_get_time(b, lead) > 0 && rest_get_slowness(b, lead) < TOO_SLOW;
 }
 
 int
@@ -117,5 +167,5 @@ solo_get_time(const struct balance *b, const struct worker *w)
     int holds = w == &b->workers[s->worker] && s->total == b->total &&
                 !cost_is_known(&w->lockstep.alone);
 
-    return holds ? s->ns * fmax(b->lockstep.window, 1) : 0;
+    return holds ? get_usual(s) * fmax(b->lockstep.window, 1) : 0;
 }

@@ -490,6 +490,11 @@ a_solo_shows_the_time_alone(const char *spec)
                                                 .sum = 10,
                                                 .noise = 0.05});
     ok(seconds < 3, "and after %.1f s if launches are the limit", seconds);
+    seconds = time_sharing(spec, (struct world){.device = {card, card},
+                                                .splitting = 12,
+                                                .sum = 10,
+                                                .noise = 0.25});
+    ok(seconds < 3, "and after %.1f s on a busy machine", seconds);
     s.splitting = 10;
     s.sum = 8;
     s = run(spec, s, 400);
