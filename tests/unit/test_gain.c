@@ -177,6 +177,32 @@ make_solos(struct run *r, int n)
     r->seconds = seconds;
 }
 
+/* The launches are the limit, so only the machine's load changes the times.
+ */
+static void
+test_false_slopes(void)
+{
+    const double loads[] = {0.11, 0.08, 0.085, 0.08};
+    struct run r = cut(0, 0.001);
+
+    make_steps(&r, 10, 64, 64);
+    make_steps(&r, 10, 32, 96);
+    ok(!gain_meter_estimate(&r.meter).is_bound, "two sizes give an estimate");
+    r.machine[1].sample_s /= 2;
+    make_steps(&r, 1, 0, 128);
+    ok(gain_meter_estimate(&r.meter).is_bound, "one faster solo refutes it");
+    gain_meter_release(&r.meter);
+
+    r = cut(0, 0.01);
+    r.machine[0].sample_s = 0;
+    for (int i = 0; i < 12; i++) {
+        r.machine[0].pass_s = loads[i % 4];
+        make_steps(&r, 20, i % 2 ? 48 : 64, i % 2 ? 80 : 64);
+    }
+    ok(gain_meter_estimate(&r.meter).is_bound, "so do sizes that disagree");
+    gain_meter_release(&r.meter);
+}
+
 static void
 test_solos(void)
 {
@@ -534,6 +560,7 @@ main(void)
 {
     test_cut();
     test_solos();
+    test_false_slopes();
     test_changes_that_mislead();
     test_accumulation();
     test_planned(30, 0, 0, "the fast worker gets the long mini-batches");

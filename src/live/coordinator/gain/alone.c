@@ -216,22 +216,39 @@ scale(const struct alone *a, double fixed)
     return t;
 }
 
-/* Returns the weighted median.  A change of the machine's speed at the same
+static double
+weigh_changes(const struct alone *a)
+{
+    double weight = 0;
+
+    for (unsigned k = 0; k < a->n_changes; k++)
+        weight += a->change[k].weight;
+    return weight;
+}
+
+/* Returns a weighted quantile.  A change of the machine's speed at the same
  * time as one of the size is an outlier. */
 static double
-get_fixed(const struct alone *a, double *weight)
+get_fixed(const struct alone *a, double quantile)
 {
-    double below = 0;
+    double below = 0, weight = weigh_changes(a);
 
-    *weight = 0;
-    for (unsigned k = 0; k < a->n_changes; k++)
-        *weight += a->change[k].weight;
     for (unsigned k = 0; k < a->n_changes; k++) {
         below += a->change[k].weight;
-        if (2 * below >= *weight)
+        if (below >= quantile * weight)
             return a->change[k].fixed;
     }
     return 0;
+}
+
+/* A machine whose speed drifts has little jitter, but its changes of the size
+ * disagree.  Returns half of the range between their quartiles. */
+static double
+get_disagreement(const struct alone *a)
+{
+    return (scale(a, get_fixed(a, 0.25)).seconds -
+            scale(a, get_fixed(a, 0.75)).seconds) /
+           2;
 }
 
 /* The time alone lies between the worker's own, if all of that is fixed, and
@@ -240,10 +257,11 @@ get_fixed(const struct alone *a, double *weight)
 struct alone_time
 alone_estimate(const struct alone *a, double usual_fixed)
 {
-    double weight, fixed = get_fixed(a, &weight);
+    double weight = weigh_changes(a), fixed = get_fixed(a, 0.5);
     double share_error = weight > 0 ? get_jitter(a) / sqrt(weight) : INFINITY;
     struct alone_time t = scale(a, fixed), most = scale(a, 0);
-    double error_s = share_error * (most.seconds - most.own_s);
+    double error_s =
+        fmax(share_error * (most.seconds - most.own_s), get_disagreement(a));
     struct alone_time usual = scale(a, fmin(fixed, usual_fixed));
     double usual_error_s =
         most.seconds -

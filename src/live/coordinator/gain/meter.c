@@ -15,12 +15,15 @@
 #define ALIKE 0.05
 /* So many steps without the others show a worker's time alone. */
 #define ENOUGH_LONE 4
+/* Fewer still refute a scaled time that is so many times as long. */
+#define REFUTED 1.1
 
 struct gain_worker {
     struct alone cut;          /* a size is the samples of a pass */
     struct alone whole;        /* a size is the passes of a step */
     struct alone_sums planned; /* a size is the work of a step */
     struct alone_sums lone;    /* its steps with all samples, which are sizes */
+    double best_lone;          /* samples in a second, in the fastest such */
     double samples;            /* of all members, in its timed steps */
     double own_samples;        /* its part of these */
     bool has_counted;          /* it has had samples, in any step */
@@ -117,11 +120,14 @@ time_lone_step(struct gain_worker *w, const struct gain_step *s,
 {
     double own = (double)p->samples;
 
-    if (p->samples == s->samples && 2 * s->samples > s->total && p->train_s > 0)
-        alone_sums_add(&w->lone, &(struct alone_step){.size = own,
-                                                      .whole = own,
-                                                      .seconds = p->train_s,
-                                                      .is_timed = p->is_timed});
+    if (p->samples < s->samples || 2 * s->samples <= s->total ||
+        p->train_s <= 0)
+        return;
+    w->best_lone = fmax(w->best_lone, own / p->train_s);
+    alone_sums_add(&w->lone, &(struct alone_step){.size = own,
+                                                  .whole = own,
+                                                  .seconds = p->train_s,
+                                                  .is_timed = p->is_timed});
 }
 
 void
@@ -297,6 +303,21 @@ average_alike(const struct gain_meter *m, const struct pace *best)
     return n > 0 ? sum / n : best->sample_s;
 }
 
+/* Each whole mini-batch is a pass of its own, so only a cut hides such costs.
+ */
+static bool
+is_refuted(const struct gain_meter *m, const struct pace *best)
+{
+    for (uint32_t i = 0; i < m->n_workers && !best->is_seen; i++) {
+        const struct gain_worker *w = m->worker[i];
+
+        if (w && w->cut.n_steps > w->whole.n_steps &&
+            w->best_lone * best->sample_s > REFUTED)
+            return true;
+    }
+    return false;
+}
+
 struct gain
 gain_meter_estimate(const struct gain_meter *m)
 {
@@ -320,7 +341,7 @@ gain_meter_estimate(const struct gain_meter *m)
     if (best.sample_s == 0 || m->seconds <= 0)
         return g;
     g.times = (work * average_alike(m, &best) + best.once_s) / m->seconds;
-    g.is_bound = best.is_bound;
+    g.is_bound = best.is_bound || is_refuted(m, &best);
     for (int k = 0; k < GAIN_LOSSES; k++)
         g.lost[k] = m->lost_s[k] / m->present_s;
     g.lost[GAIN_UNUSED] += m->undone / m->samples * m->train_s / m->present_s;
