@@ -68,7 +68,7 @@ EXTRA_DIST += bench/README.md bench/internals.md bench/layers.md \
 	bench/pytorch/allreduce.py bench/pytorch/ddp.py bench/pytorch/gpt.py \
 	bench/pytorch/device_loop.py bench/pytorch/gpt_generate.py bench/pytorch/skipped.py \
 	bench/pytorch/nets.py bench/pytorch/processes.py bench/pytorch/step.py \
-	bench/pytorch/race_apart.py bench/pytorch/race_cards.py \
+	bench/pytorch/race_apart.py \
 	bench/pytorch/race_cost.py bench/pytorch/race_cables.py \
 	bench/pytorch/race_sleeper.py bench/pytorch/race_sleeper_numpy.py \
 	bench/pytorch/race_timer.py bench/pytorch/race_trainer.py bench/pytorch/race_windows.py \

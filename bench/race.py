@@ -19,10 +19,6 @@ Scenes with a tiny model, on devices that are emulated by sleeping:
   useless-1   a mini-batch of 2; worker 1 takes 2.7 times as long for a sample
   useless-0   a pass has a fixed cost, which is 2.7 times as high for worker 0
 
-Scenes on two cards of tests/standin, one 2.7 times as fast as the other:
-
-  cards-resnet50, cards-gpt2      with the steps and transfers of these models
-
 Scenes in which two workers really compute:
 
   half        a CNN; the second worker shares its processor with a busy loop
@@ -51,7 +47,6 @@ Contenders:
   rebalance, grouped      in the scenes of texts: DDP with the Trainer's
               batch_rebalance or group_by_length
   ebsp        the plain script under `ebsp run -p balance`
-  ebsp-loop   the same without its calls of ebsp, so that its calls are split
   ebsp-ddp    the DDP script under `ebsp run --ddp -p balance`
   bsp, elasticbsp                 the plain script under these policies
 

@@ -38,10 +38,6 @@ class Programs(NamedTuple):
     ebsp: Path
     python: str
 
-    @property
-    def standin(self) -> Path:
-        return self.ebsp.with_name("tests") / "standin/built"
-
 
 def find_free_port() -> int:
     with socket.socket() as s:
@@ -89,14 +85,9 @@ class Run:
 
     def _make_environment(self, programs: Programs,
                           folder: Path) -> dict[str, str]:
-        path, cards = [HERE.parent / "python"], ""
-        if self.scene.net.startswith("cards"):
-            subprocess.run([HERE.parent / "tests/standin/build.sh",
-                            programs.python, programs.standin], check=True)
-            path, cards = [*path, programs.standin], "0,1"
         return {**os.environ, **TUNED, "TMPDIR": str(folder),
-                "OMP_NUM_THREADS": "1", "CUDA_VISIBLE_DEVICES": cards,
-                "PYTHONPATH": ":".join(map(str, path)),
+                "OMP_NUM_THREADS": "1", "CUDA_VISIBLE_DEVICES": "",
+                "PYTHONPATH": str(HERE.parent / "python"),
                 "EBSP_LIBRARY": str(programs.ebsp.with_name("libebsp.so.1"))}
 
     def wait_until_ready(self) -> None:

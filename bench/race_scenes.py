@@ -70,7 +70,6 @@ _WHOLE = Scene("tiny", [[1, 0.4]], 4, 16, script=LOOP, window=7, epochs=5,
                evaluated=56, sample_seconds=0.015, heat="whole",
                options="--no-protect-files")
 _WHOLE_MORE = _WHOLE._replace(contenders="alone,ebsp", heat="whole-more")
-_CARDS = Scene("", [[1, 1 / 2.7]], 0, 100, "alone,apart,ebsp")
 _EQUAL = Scene("", [[1, 1]], 128, 30, "ddp,ebsp")
 _TEXTS = Scene("texts", [[1, 1, 1, 1]], 1, 25, "ddp,rebalance,grouped,ebsp",
                LENGTHS, window=16, pass_seconds=0.03, token_seconds=0.0003,
@@ -94,11 +93,6 @@ SCENES = {
     "whole-prepared": _WHOLE_MORE._replace(prepared=336),
     "useless-1": _USELESS._replace(sample_seconds=0.1),
     "useless-0": _USELESS._replace(speeds=[[1 / 2.7, 1]], pass_seconds=0.2),
-    "cards-resnet50": _CARDS._replace(net="cards-resnet50", batch=256,
-                                      contenders="alone,apart,ebsp,ebsp-loop",
-                                      sample_seconds=0.256 / 256),
-    "cards-gpt2": _CARDS._replace(net="cards-gpt2", batch=16,
-                                  sample_seconds=0.3 / 16),
     "half": Scene("cnn", [[1, 0.5]], 128, 100, "alone,ddp,by-hand,apart,ebsp",
                   evaluated=2, heat="half", takes_turns=True,
                   is_pinned=True, has_busy_loop=True),
@@ -171,8 +165,6 @@ CONTENDERS = {
     "by-hand": Contender("ranks", by_speed, DDP),
     "apart": Contender("ranks", by_speed, APART),
     "ebsp": Contender("-p {policy}", whole),
-    "ebsp-loop": Contender("-p {policy} --batch-norm local --no-protect-files",
-                           whole, LOOP),
     "ebsp-ddp": Contender("--ddp -p balance", equal, DDP),
     "bsp": Contender("-p bsp", equal, PLAIN),
     "elasticbsp": Contender("-p elasticbsp", equal, PLAIN),

@@ -1,9 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Ranks that compute their shares and exchange nothing, for bench/race.py.
-
-An exchange through main memory makes the host wait for its card before the
-optimizer's step, so these ranks wait there, too.
-"""
+"""Ranks that compute their shares and exchange nothing, for bench/race.py."""
 import os
 
 import torch
@@ -25,7 +21,6 @@ def main() -> None:
         for i, batch in enumerate(loader, 1):
             work.model(*batch).backward()
             if i % passes == 0:
-                work.wait_for_device()
                 work.opt.step()
                 work.opt.zero_grad()
                 work.machine.count(passes * size)

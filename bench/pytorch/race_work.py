@@ -173,12 +173,6 @@ def small_tensors(_: Machine) -> Task:
             [torch.randn(DIFFERENT)])
 
 
-def on_cards(n_bytes: float, machine: Machine) -> Task:
-    from race_cards import Model
-    net = Model(n_bytes, machine.rank, machine.time_pass)
-    return WithLoss(net, lambda x: net(x).mean()), [torch.randn(DIFFERENT)]
-
-
 def load_with_lora() -> Any:
     from peft import LoraConfig, get_peft_model
     from transformers import AutoModelForCausalLM
@@ -207,8 +201,6 @@ def lora(_: Machine) -> Task:
 WORK: dict[str, Callable[[Machine], Task]] = {
     "tiny": emulated,
     "small-tensors": small_tensors,
-    "cards-resnet50": partial(on_cards, 102e6),
-    "cards-gpt2": partial(on_cards, 498e6),
     "lora": lora,
     "lora-prose": lora_on_prose,
     "texts": emulated_texts,
@@ -260,11 +252,6 @@ class Work:
     def begin(self) -> None:
         Path(f"began-{self.machine.rank}").write_text(str(time.monotonic()))
 
-    def wait_for_device(self) -> None:
-        if next(self.model.parameters()).is_cuda:
-            torch.cuda.synchronize()
-
     def end(self, **figures: float) -> None:
-        self.wait_for_device()
         Path("ended").write_text(json.dumps({
             "time": time.monotonic(), **self.machine.figures, **figures}))
