@@ -167,6 +167,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_group/__init__.py \
 	python/ebsp/_group/cuts.py \
 	python/ebsp/_group/digests.py \
+	python/ebsp/_group/direct.py \
 	python/ebsp/_group/events.py \
 	python/ebsp/_group/group.py \
 	python/ebsp/_group/meetings.py \

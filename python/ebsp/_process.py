@@ -149,6 +149,16 @@ def has_limits() -> bool:
     return os.environ.get("EBSP_LIMITED") == "1"
 
 
+def is_near() -> bool:
+    """Whether no link, real or emulated, leads to the coordinator."""
+    return os.environ.get("EBSP_NEAR") == "1"
+
+
+def is_slowed() -> bool:
+    """Whether the agent emulates a slower machine, by delaying each call."""
+    return os.environ.get("EBSP_HOOK_SLOWED") == "1"
+
+
 def expects_local_steps() -> bool:
     """Whether it was known at the start that the policy orders local steps in
     lockstep. `auto` decides that only later."""

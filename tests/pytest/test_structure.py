@@ -49,7 +49,7 @@ _data:         helpers _patch _objects _progress _tree _generators _process
                _device _group _state
 _membership:   helpers _patch _client _objects _progress _tree _generators
                _advice _process _group _state _data
-_sync:         helpers _patch _client _tree _generators _advice
+_sync:         helpers _patch _client _tree _generators _advice _process
                _device _group _state _data _membership
 _collectives:  helpers _patch _tree _advice _process _group _state _membership
                _sync
@@ -63,8 +63,8 @@ _lockstep:     helpers _patch _client _objects _tree _generators _advice
 _journal:      helpers _patch _client _objects _tree _generators _state
 _follow:       helpers _patch _objects _tree _generators _process _device
                _state _data _sync
-_split:        helpers _patch _objects _tree _generators _device _group _state
-               _sync _collectives _lockstep
+_split:        helpers _patch _objects _tree _generators _process _device
+               _group _state _sync _collectives _lockstep
 _skip:         helpers _patch _client _progress _tree _generators _advice
                _process _device _group _state _data _membership _sync _lockstep
                _journal _follow _split

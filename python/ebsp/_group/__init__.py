@@ -13,4 +13,5 @@ decides about a call depends only on results, which are equal in all of them.
     read_ahead.py  which mini-batch a backward pass computes
     events.py      all that a run tells its optional guards
     meetings.py    calls that the script has not asked for, and large notes
+    direct.py      such meetings without the run, within one machine
 """

@@ -99,7 +99,7 @@ class Group:
         self._result = _abi.Result(ctypes.sizeof(_abi.Result))
         self._pending: tuple[int, Callable[[Result], None]] | None = None
         self._take_early: Callable[[int], bool] | None = None
-        self._await_reader: Callable[[], object] = bool
+        self._before_next: list[Callable[[], object]] = []
         self._on_taking_lead: list[Callable[[], None]] = []
         self._on_bad_share: Callable[[], None] = lambda: None
         self._may_go_back: Callable[[], bool] = bool
@@ -158,6 +158,9 @@ class Group:
         """In nanoseconds. It stands still while this worker waits for a
         result, because the run counts that time itself."""
         return monotonic_ns() - self._waited_ns
+
+    def count_wait(self, ns: int) -> None:
+        self._waited_ns += ns
 
     def take_astray(self) -> bool:
         """Tells, once, that this worker has ceased to be a member because it
@@ -302,10 +305,10 @@ class Group:
         """
         self._take_early = take
 
-    def hold_result(self, wait: Callable[[], object]) -> None:
-        """A device still reads the memory of the last result. The next call
-        begins with `wait`, which returns when that is over."""
-        self._await_reader = wait
+    def call_before_next(self, callback: Callable[[], object]) -> None:
+        """The next call begins with it. Until then the memory of the last
+        result stays as it is."""
+        self._before_next.append(callback)
 
     def catch_up(self) -> None:
         """Waits for the result of `call_ahead`, if one is still to come."""
@@ -316,8 +319,8 @@ class Group:
     def _send(self, kind: int, what: str, note: Sequence[_tree.Part],
               n_batches: int, fields: dict[str, Any]) -> None:
         self.catch_up()
-        self._await_reader()
-        self._await_reader = bool
+        while self._before_next:
+            self._before_next.pop()()
         steps, mark, iteration = self._locate()
         self._has_pushed = kind < _abi.COLLECT_STATE and "present" in fields
         fields["flags"] = (fields.get("flags", 0) | _abi.COLLECT_MAPS

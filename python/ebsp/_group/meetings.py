@@ -14,7 +14,7 @@ from .stopwatch import Stopwatch
 Notes = Mapping[int, memoryview]  # by rank
 Place = Tuple[int, int, int, int]  # a later one has larger numbers
 
-_PLACE = struct.Struct("4q")
+PLACE = struct.Struct("4q")
 _MOST_BYTES = 32 << 20  # in one call; the coordinator takes twice as many
 
 
@@ -55,12 +55,12 @@ class Meetings:
     def meet(self, what: str, place: Place, note: Sequence[Part]) -> Notes:
         """The notes of all members, or none if some do not come to this place.
         Members at an earlier place go on alone, and the others wait."""
-        note = [Part.of(_PLACE.pack(*place)), *note]
+        note = [Part.of(PLACE.pack(*place)), *note]
         while found := self._group.try_exchange(what, note,
                                                 **self._take_times()):
-            places = list(map(_PLACE.unpack_from, found.values()))
+            places = list(map(PLACE.unpack_from, found.values()))
             if place == min(places):
-                return {rank: x[_PLACE.size:] for rank, x in found.items()
+                return {rank: x[PLACE.size:] for rank, x in found.items()
                         if place == max(places)}
         return {}
 

@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 import enum
-import os
 from functools import partial
 from time import monotonic, monotonic_ns
 from typing import Any
 
-from .. import _tree
+from .. import _process, _tree
 from .._device.memory import download
 from .._group.meetings import exchange_in_pieces
 from .._lockstep.torch.run import TorchRun
@@ -65,7 +64,7 @@ class Channel:
 
     def measure(self) -> bool:
         """Returns whether all members have come to do that."""
-        near = self.exchange(Stage.LINK, 0, os.getenv("EBSP_NEAR") == "1")
+        near = self.exchange(Stage.LINK, 0, _process.is_near())
         self._trip, self._byte = _NEAR_TRIP, _NEAR_BYTE
         if all(near.values()):
             return bool(near)

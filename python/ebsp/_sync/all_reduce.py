@@ -4,11 +4,10 @@
 from __future__ import annotations
 
 import math
-import os
 from time import monotonic
 from typing import Any, Callable, Protocol
 
-from .. import _abi
+from .. import _abi, _process
 from .._data.epochs import Epochs
 from .._group.cuts import Cut
 from .._group.group import Group, Result
@@ -45,7 +44,7 @@ class AllReduce:
         self._losses: list[float] = []
         self._link = LinkWatch(group, passes)
         self._called_at = -math.inf
-        self._is_near = os.getenv("EBSP_NEAR") == "1"
+        self._is_near = _process.is_near()
         self._is_answer_due = False
 
     def add_loss(self, loss: float) -> None:

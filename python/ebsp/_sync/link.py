@@ -2,12 +2,11 @@
 """Warns where a link costs time that the user can save."""
 from __future__ import annotations
 
-import os
 from itertools import pairwise
 from statistics import median
 from time import monotonic_ns
 
-from .. import _advice
+from .. import _advice, _process
 from .._group.group import Group, Result
 from .._group.passes import Passes
 
@@ -57,7 +56,7 @@ class LinkWatch:
         times, trips = zip(*self._answers)
         step_ns = median(b - a for a, b in pairwise(times))
         self._answers.clear()
-        if os.getenv("EBSP_NEAR") != "1" and median(trips) > max(
+        if not _process.is_near() and median(trips) > max(
                 _LONE_SHARES[has_waited] * step_ns, _LINK_NS):
             self._group.warn(
                 "the only worker that trains waits for its link, so it is "

@@ -18,6 +18,7 @@ from torch import Tensor
 from torch.nn import Module
 
 from ... import _abi
+from ..._group.direct import Direct
 from ..._group.group import Group
 from ..._group.meetings import Meetings
 from ..._patch import pytorch
@@ -48,9 +49,11 @@ class NormCalls:
     def __init__(self, group: Group, models: Iterable[Module],
                  get_factor: Callable[[], float | None],
                  meetings: Meetings | None = None) -> None:
-        """For `get_factor` see Gradients.get_pass_factor."""
+        """For `get_factor` see Gradients.get_pass_factor. Only `meetings` can
+        tell the run of the waits for notes that do not pass it."""
         self._group, self._models, self._get_factor = group, models, get_factor
         self._meetings = meetings or Meetings(group)
+        self._direct = meetings and Direct(group, meetings)
         self._home = os.getpid(), threading.get_ident()
         self._key = -1  # of the mini-batch that the next four are about
         self.layers: list[Module] = []
@@ -162,8 +165,11 @@ class NormCalls:
         note = [Part.of(_SHAPE.pack(shape))]
         if numbers is not None:
             note.append(Part(numbers.data_ptr(), 8 * numbers.numel(), numbers))
-        return [_read(x, place[3]) for x in
-                self._meetings.meet("BatchNorm", place, note).values()]
+        told = (self._direct.meet("BatchNorm", place, note,
+                                  is_last=place[1:3] == (_BACKWARD, -1))
+                if self._direct else
+                self._meetings.meet("BatchNorm", place, note))
+        return [_read(x, place[3]) for x in told.values()]
 
     def _keep_own(self, own: Tensor | None) -> Tensor | None:
         self._note_inexact()

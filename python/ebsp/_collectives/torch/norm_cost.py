@@ -10,7 +10,6 @@ exact, and the user hears of their cost if the policy lets the others rest.
 from __future__ import annotations
 
 import math
-import os
 from time import monotonic_ns
 from typing import Any
 
@@ -83,7 +82,7 @@ class NormCost(Listener):
         if self.is_local or self._n_looks >= _LOOKS:
             return
         self._n_looks += 1
-        is_far = os.environ.get("EBSP_NEAR") != "1"
+        is_far = not _process.is_near()
         allowed_ns = min(_MOST_NS, _MOST_PART * self._whole_ns)
         trips: list[int] = []
         for _ in range(_PINGS):

@@ -323,7 +323,7 @@ class Gradients:
         self._take_result(result, dense)
         reads = self._memory.mark_reads()
         reads.wait()
-        self._group.hold_result(partial(await_mark, reads))
+        self._group.call_before_next(partial(await_mark, reads))
         if result.counts:
             self._scalers.rescale(self._group, result.present)
         if result.factor != 1:

@@ -140,6 +140,7 @@ agent_set_environment(struct job *job, const struct join *j, struct err *err)
         set_count("EBSP_COMPARES_FOLDERS", job->program.compares_folders,
                   true) != 0 ||
         set_count("EBSP_HOOK_SPLIT_FROM", job->program.split_from, true) != 0 ||
+        set_count("EBSP_HOOK_SLOWED", j->slow != NULL, true) != 0 ||
         set_count("EBSP_HOOK_TRIAL", job->program.is_trial, true) != 0 ||
         set_count("EBSP_RANK", j->rank, true) != 0 ||
         set_count("EBSP_WORKERS", job->workers, true) != 0 ||
