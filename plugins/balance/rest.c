@@ -34,7 +34,7 @@
 
 /* A pause is so many times as long as the next try will hold the run up.
  * The coordinator makes it at least twice the last one, up to a limit. */
-#define PAUSE_PER_TRY 50
+#define PAUSE_PER_TRY 100
 #define MOST_PAUSE_NS 3.6e12
 
 #define EACH_TAKING_PART(w, b)                                                 \

@@ -611,7 +611,7 @@ only_the_useless_rest(void)
     ok(count_members(&s) == 3 && !s.seat[3].is_member,
        "three workers go on without a fourth");
     s.device[3].fixed = 0;
-    play(&s, 2000);
+    play(&s, 4000);
     ok(count_members(&s) == 4 && s.seat[3].share == 32,
        "which takes its share again when it has recovered");
     end(&s);
