@@ -225,6 +225,16 @@ goes_back() {
 }
 
 # bats test_tags=extra
+@test "and one with a GradScaler" {
+    alone plain scaled
+    script_shares 1:1
+    expect 0 run -r run -n 2 "${command[@]}"
+    stderr_has "$LATER"
+    equals_alone
+    last_step_is_shared
+}
+
+# bats test_tags=extra
 @test "such a trainer makes a step again if a worker is lost in it" {
     alone stopping coupled
     script_shares 1:1

@@ -7,6 +7,7 @@ With $ALONE it saves the model of each case, and the trainer's best checkpoint.
 A run compares with these. With a file "die" or "pause" the first worker in
 step 13 does so; a pause lasts until there is a file "go".
 """
+import contextlib
 import os
 import signal
 import sys
@@ -93,6 +94,11 @@ def with_lightning(case, folder):
                 return torch.optim.LBFGS(self.parameters(), 0.01, 1)
             return torch.optim.SGD(self.parameters(), 0.02, momentum=0.5)
 
+    class Scaling(lightning.pytorch.plugins.MixedPrecision):
+        def autocast_context_manager(self):
+            return contextlib.nullcontext()
+
+    scaling = [Scaling("16-mixed", "cpu", torch.amp.GradScaler("cpu"))]
     module, samples = Module(), torch.randn(N_SAMPLES, 4)
     loader = (DataLoader(Stream(samples), BATCH) if case == "stream"
               else DataLoader(samples.view(-1, BATCH, 4)) if case == "series"
@@ -107,7 +113,7 @@ def with_lightning(case, folder):
         enable_model_summary=False, log_every_n_steps=4,
         accumulate_grad_batches=2 if case == "spectral" else 1,
         logger=lightning.pytorch.loggers.CSVLogger(folder),
-        callbacks=callbacks)
+        callbacks=callbacks, plugins=scaling if case == "scaled" else None)
     trainer.fit(module, loader, DataLoader(samples[:16], BATCH))
     best = torch.load(trainer.checkpoint_callback.best_model_path)
     return module.state_dict(), best["state_dict"], best["global_step"]
