@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The time of a replayed step, and of the script's own lines in such a step.
 
-  bench/replay.py [ROUNDS]     in a build folder, with a Python that has PyTorch
+  bench/replay.py [options]    in a build folder; its Python needs PyTorch
 
 A small loop trains under `ebsp run`, and is then resumed, so that it replays
 all of its steps. The bound is the same loop alone, with only what any replay
@@ -10,6 +10,7 @@ must give it: copies of a mini-batch, of an output and of a loss, and gradients.
 """
 from __future__ import annotations
 
+import argparse
 import statistics
 import subprocess
 import sys
@@ -63,18 +64,25 @@ def measure(*command: str) -> float:
 def main(rounds: int) -> None:
     print("| layers | replayed step, ms | bound, ms |\n|---|---|---|")
     for layers in 2, 50:
-        script = sys.executable, __file__, str(layers)
+        script = sys.executable, __file__, f"--layers={layers}"
         with tempfile.TemporaryDirectory() as folder:
             run = f"{folder}/run"
-            measure("./ebsp", "run", "-n", "1", "-r", run, "--", *script, "all")
+            measure("./ebsp", "run", "-n", "1", "-r", run, "--", *script)
             times = [(measure("./ebsp", "run", "--resume", run),
-                      measure(*script, "empty")) for _ in range(rounds)]
+                      measure(*script, "--empty")) for _ in range(rounds)]
         replayed, bound = map(statistics.median, zip(*times))
         print(f"| {layers} | {replayed:.2f} | {bound:.2f} |")
 
 
 if __name__ == "__main__":
-    if len(sys.argv) == 3:
-        train(int(sys.argv[1]), sys.argv[2] == "empty")
+    parser = argparse.ArgumentParser(
+        description=__doc__, usage=argparse.SUPPRESS,
+        formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--rounds", type=int, default=3, metavar="N")
+    parser.add_argument("--layers", type=int, help=argparse.SUPPRESS)
+    parser.add_argument("--empty", action="store_true", help=argparse.SUPPRESS)
+    options = parser.parse_args()
+    if options.layers:
+        train(options.layers, options.empty)
     else:
-        main(int(sys.argv[1]) if sys.argv[1:] else 3)
+        main(options.rounds)

@@ -29,7 +29,7 @@ void clock_sleep_until(int64_t t_ns);
 /* Returns a fixed time limit, in any unit, unchanged.  A test that must outlast
  * the limit sets EBSP_TEST_SECOND=MS, which makes each second that short. */
 int64_t clock_limit(int64_t limit);
-/* The same for a pause between two tries.  EBSP_TEST_PAUSE=MS shortens only
+/* Does so for a pause between two tries.  EBSP_TEST_PAUSE=MS shortens only
  * these, so that a slow machine runs into no limit. */
 int64_t clock_pause(int64_t pause);
 
