@@ -32,6 +32,9 @@ _SAMPLES = 16  # numbers by which tensors of different types are compared
 _RELATIVE, _ABSOLUTE = 2.0 ** -7, 2.0 ** -23
 # The largest number of float16. Masks hold the largest of their own type.
 _LARGEST = 65504.0
+# A GPU spreads its random numbers over its multiprocessors.
+_UNLIKE = (", and do that on the processor, because unlike GPUs draw other "
+           "numbers from one seed")
 
 
 class _Outline(NamedTuple):
@@ -155,7 +158,7 @@ class Constants:
                          or stored == fingerprint(tensor))):
             raise Error(f'the frozen "{name}" has other values than in the '
                         "run: load it from the same file, or seed the "
-                        "generator that draws it")
+                        "generator that draws it" + _UNLIKE * tensor.is_cuda)
 
     def _replace(self, name: str, constant: _Constant, stored: Any) -> None:
         own, _, inner = constant
