@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Meetings from script to script, among real processes."""
 import multiprocessing
-import time
 
 import pytest
 
@@ -21,7 +20,7 @@ class Member:
     n_changes = 0
 
     def __init__(self, rank, barrier, notes):
-        self.rank, self.barrier, self._notes = rank, barrier, notes
+        self.rank, self._barrier, self._notes = rank, barrier, notes
         self._before_next, self.n_calls = [], 0
         self.call_before_next = self._before_next.append
 
@@ -33,9 +32,9 @@ class Member:
             self._before_next.pop()()
         self.n_calls += 1
         self._notes[self.rank] = what, _tree.join(note)
-        self.barrier.wait()
+        self._barrier.wait()
         found = self._notes.copy()
-        self.barrier.wait()
+        self._barrier.wait()
         if any(x != what for x, _ in found.values()):
             return {}
         return {rank: memoryview(found[rank][1]) for rank in range(N)}
@@ -76,7 +75,6 @@ def list_notes(without=None):
 @pytest.fixture(autouse=True)
 def near(monkeypatch):
     monkeypatch.setenv("EBSP_NEAR", "1")
-    monkeypatch.setattr(direct, "_PATIENCE", 600)
 
 
 def test_only_the_first_and_the_last_meeting_pass_the_run():
@@ -97,12 +95,3 @@ def test_a_member_that_makes_another_call_is_not_waited_for():
         return not member.try_exchange("an all-reduce", [])
 
     assert play(go_elsewhere) == [(list_notes(without=ODD), 6)] * N
-
-
-def test_all_hear_a_member_that_comes_after_their_patience(monkeypatch):
-    def come_late(member):
-        while member.barrier.n_waiting < N - 1:
-            time.sleep(0.01)
-
-    monkeypatch.setattr(direct, "_PATIENCE", 0.05)
-    assert [heard for heard, _ in play(come_late)] == [list_notes()] * N

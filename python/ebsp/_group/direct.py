@@ -4,7 +4,9 @@
 A meeting through the run begins a *series*, in which each member sends its
 notes to all others over sockets. A member says that its series ends before it
 makes its next call to the run. So one that goes elsewhere is not waited for,
-and the run settles whatever the sockets leave open.
+and all meet through the run instead. There is no time limit, because a member
+that had given up would be a meeting behind the others. The run ends one that
+hangs, and that closes its sockets.
 """
 from __future__ import annotations
 
@@ -21,7 +23,6 @@ from .group import Group
 from .meetings import PLACE, Meetings, Notes, Place
 
 _MOST_BYTES = 1 << 16  # of a note; a socket holds two of these
-_PATIENCE = 1.0  # seconds; after these the run watches over a late member
 _END = b"\0"
 _PID = struct.Struct("i")  # which also begins the credentials of a socket
 
@@ -49,16 +50,13 @@ class Direct:
              is_last: bool = False) -> Notes:
         """See Meetings.meet. The run has to hear what the meetings of a step
         have cost, so the one that `is_last` goes through it."""
-        heard: dict[int, bytes] = {}
         if self._is_open and not is_last and (
                 sum(x.size for x in note) <= _MOST_BYTES):
-            heard[self._group.rank] = PLACE.pack(*place) + _tree.join(note)
-            self._send(heard[self._group.rank])
-            if found := self._listen(heard, _PATIENCE):
+            self._send(message := PLACE.pack(*place) + _tree.join(note))
+            if found := self._listen(message):
                 return found
         if not (found := self._meetings.meet(what, place, note)):
-            # A member that was only late has had this one's note.
-            return self._listen(heard, 0) if heard else {}
+            return {}
         return found if is_last else self._begin(what, place, found)
 
     # ---- a series ----
@@ -69,11 +67,10 @@ class Direct:
             found = {rank: memoryview(bytes(x)) for rank, x in found.items()}
             self._members = members
             self._connect(what, place)
-        for rank in list(self._unended):
-            while rank in self._unended and self._receive(rank, 0):
+        for rank in self._unended & found.keys():
+            while self._receive(rank):
                 pass
-        if self._unended or self._links.keys() != found.keys() - {
-                self._group.rank}:
+        if self._links.keys() != found.keys() - {self._group.rank}:
             self._close()
         if self._links:
             self._is_open, self._unended = True, set(self._links)
@@ -85,45 +82,33 @@ class Direct:
         self._send(_END)
 
     def _send(self, message: bytes) -> None:
-        try:
-            for link in self._links.values():
+        """A member may be lost after it has sent its own note, which then
+        counts in all others."""
+        for link in self._links.values():
+            with contextlib.suppress(ConnectionError):
                 link.send(message, socket.MSG_NOSIGNAL)
-        except OSError:
-            self._close()
 
-    def _listen(self, heard: dict[int, bytes], seconds: float) -> Notes:
-        """Adds to the messages that were `heard`. Returns their notes if all
-        members are at the same place."""
-        began_ns, own = monotonic_ns(), heard[self._group.rank]
-        ranks = list(self._links)
-        for rank in (x for x in ranks if x not in heard):
-            if not (message := self._receive(rank, seconds)):
-                break
-            heard[rank] = message
+    def _listen(self, own: bytes) -> Notes:
+        """The notes of all members, if they are at the same place."""
+        began_ns = monotonic_ns()
+        heard = {rank: self._receive(rank) for rank in self._links}
         self._group.count_wait(monotonic_ns() - began_ns)
-        if not ranks or len(heard) <= len(ranks) or any(
-                x[:PLACE.size] != own[:PLACE.size] for x in heard.values()):
+        if any(x[:PLACE.size] != own[:PLACE.size] for x in heard.values()):
             return {}
+        heard[self._group.rank] = own
         return {rank: memoryview(heard[rank])[PLACE.size:]
                 for rank in sorted(heard)}
 
-    def _receive(self, rank: int, seconds: float) -> bytes | None:
-        """None if that member is late, is lost, or has ended its series."""
-        if rank not in self._unended:
-            return None
-        link = self._links[rank]
-        try:
-            if link.gettimeout() != seconds:
-                link.settimeout(seconds)
-            message = link.recv(PLACE.size + _MOST_BYTES)
-        except (BlockingIOError, TimeoutError):
-            return None
-        except OSError:
-            message = b""
-        if len(message) < PLACE.size:
-            self._unended.remove(rank)
-            return None
-        return message
+    def _receive(self, rank: int) -> bytes:
+        """Empty if that member is lost, or has ended its series. The error of
+        a lost one comes once, and before what it has sent."""
+        while rank in self._unended:
+            with contextlib.suppress(ConnectionResetError):
+                message = self._links[rank].recv(PLACE.size + _MOST_BYTES)
+                if len(message) >= PLACE.size:
+                    return message
+                self._unended.remove(rank)
+        return b""
 
     # ---- the sockets ----
 
@@ -162,7 +147,7 @@ class Direct:
     def _keep(self, link: socket.socket, ranks: dict[int, int]) -> None:
         if (rank := ranks.get(_find_pid(link))) is not None:
             self._links[rank] = link.dup()
-            self._links[rank].settimeout(_PATIENCE)
+            self._links[rank].setblocking(True)
 
     def _close(self) -> None:
         """The processes of a loader may have copies of the sockets."""
