@@ -225,8 +225,8 @@ goes_back() {
 }
 
 # bats test_tags=extra
-@test "and one with a GradScaler" {
-    alone plain scaled
+@test "and one with a GradScaler, a second closure, or a use of its gradients within a step" {
+    alone plain scaled twice adversarial
     script_shares 1:1
     expect 0 run -r run -n 2 "${command[@]}"
     stderr_has "$LATER"
@@ -235,7 +235,7 @@ goes_back() {
 }
 
 # bats test_tags=extra
-@test "such a trainer makes a step again if a worker is lost in it" {
+@test "such a trainer outlives a worker that is lost in a step" {
     alone stopping coupled
     script_shares 1:1
     touch die

@@ -49,6 +49,12 @@ class Stream(IterableDataset):
         return iter(self.samples)
 
 
+class Twice(torch.optim.SGD):
+    def step(self, closure):
+        closure()
+        return super().step(closure)
+
+
 def with_lightning(case, folder):
     import lightning
 
@@ -92,7 +98,8 @@ def with_lightning(case, folder):
         def configure_optimizers(self):
             if case == "lbfgs":
                 return torch.optim.LBFGS(self.parameters(), 0.01, 1)
-            return torch.optim.SGD(self.parameters(), 0.02, momentum=0.5)
+            kind = Twice if case == "twice" else torch.optim.SGD
+            return kind(self.parameters(), 0.02, momentum=0.5)
 
     class Scaling(lightning.pytorch.plugins.MixedPrecision):
         def autocast_context_manager(self):
@@ -147,9 +154,22 @@ def with_hugging_face(case, folder):
             before, self.before = self.before or inputs, inputs
             return {**inputs, "x": inputs["x"] + before["x"].flip(0) / 4}
 
+    class Adversarial(transformers.Trainer):
+        """A second pass follows with weights that the first one has moved."""
+
+        def training_step(self, model, *args):
+            loss = super().training_step(model, *args)
+            weight = model.network[0].weight
+            before = weight.detach().clone()
+            weight.data += weight.grad / weight.grad.norm()
+            super().training_step(model, *args)
+            weight.data.copy_(before)
+            return loss
+
     samples = [{"x": x, "labels": 0} for x in torch.randn(N_SAMPLES, 4)]
     n_passes = 2 if case == "stateful" else 1
-    trainer = (Buffering if case == "stateful" else transformers.Trainer)(
+    kinds = {"stateful": Buffering, "adversarial": Adversarial}
+    trainer = kinds.get(case, transformers.Trainer)(
         Model(), transformers.TrainingArguments(
             folder, per_device_train_batch_size=BATCH // n_passes,
             gradient_accumulation_steps=n_passes, num_train_epochs=N_EPOCHS,
@@ -167,7 +187,8 @@ def with_hugging_face(case, folder):
 
 for case in sys.argv[1:]:
     torch.manual_seed(0)
-    train = (with_hugging_face if case in ("coupled", "stateful", "late")
+    train = (with_hugging_face
+             if case in ("coupled", "stateful", "late", "adversarial")
              else with_lightning)
     found = train(case, FOLDER / case)
     if IS_ALONE:

@@ -7,10 +7,11 @@ passes. It shows which mini-batches nobody has computed, as those of a lost
 worker. The members then compute these and all-reduce once more, so the model
 stays the same. The loss of a share may depend on the other shares, as by its
 divisor. So if the mini-batches were cut, the members drop their gradient and
-compute all again. So they do if they have split its calls.
+compute all again.
 """
 from __future__ import annotations
 
+import contextlib
 import gc
 import math
 from collections import deque
@@ -54,15 +55,6 @@ class Statistics(Protocol):
     def compose(self, own: Any, ranks: Collection[int | None]) -> None: ...
 
 
-class Account(Protocol):
-    """See _split/account.py."""
-
-    is_idle: bool
-
-    def tell(self) -> Any: ...
-    def hear(self, told: dict[int, Any]) -> None: ...
-
-
 class _Piece(NamedTuple):
     """The rows of a mini-batch that one rank computes."""
 
@@ -81,7 +73,8 @@ class Window:
         self.slicer = context.feed.slicer
         self.is_whole = cuts[0].is_whole
         self.is_split = False  # the calls of its only mini-batch
-        self._account: Account | None = None
+        self._find_split: Callable[[], Pass] | None = None  # see splitting
+        self._is_summed = False  # by the split calls themselves
         self._length = sum(cut.size > 0 for cut in cuts)
         self.largest = max(cut.n_rows for cut in cuts)
         self.ends_epoch = not context.feed.has_next()
@@ -176,28 +169,25 @@ class Window:
     # ---- split calls ----
 
     def _split(self) -> None:
-        """The mini-batch is the lead's, but each member has a piece of it."""
+        """The mini-batch is the lead's, and a dummy batch in the others."""
         group, (cut,) = self._group, self._cuts
         whole = group.cutter.give(cut, group.lead)
         cut.parts, cut.count, cut.is_whole = whole.parts, whole.count, True
         self.is_whole = self.is_split = True
-        self._pieces = [_Piece(0, rank, cut.parts.get(rank, range(0)))
-                        for rank, *_ in group.cutter.latest]
+        self._pieces = _list_pieces(0, cut)
 
-    def follow(self, account: Account) -> None:
-        """Comes before the forward pass whose calls are split."""
-        self._account = account
-        self._passes.restate(is_whole=account.is_idle)
-
-    def share_pass(self, shared: Cut | None) -> None:
-        """The gradient of each member counts in the backward pass that begins.
-        The first one tells how the calls were divided."""
-        self._passes.state(replace(self._passes.current, weight=1.0,
-                                   is_split=True))
-        if shared:
-            self._passes.restate(count=shared.count)
-            self._pieces = [x._replace(rows=shared.parts.get(x.rank, range(0)))
-                            for x in self._pieces if x.rank is not None]
+    @contextlib.contextmanager
+    def splitting(self, find_pass: Callable[[], Pass]) -> Iterator[None]:
+        """Encloses a backward pass that all-reduces its gradient itself, and
+        makes up for lost members. That leaves the window only the metrics."""
+        stated, self._find_split = self._passes.current, find_pass
+        self._passes.weigh_window(None)
+        try:
+            yield
+        finally:
+            self._find_split, self._is_summed = None, True
+            self._passes.state(stated)
+            self._announce_weights()
 
     # ---- tokens ----
 
@@ -273,6 +263,8 @@ class Window:
     def find_pass(self) -> Pass:
         """A backward pass begins."""
         stated = self._passes.current
+        if self._find_split:
+            return self._find_split()
         if self._grants:
             return replace(stated, is_last=self._grants.is_last())
         return stated
@@ -392,7 +384,6 @@ class Window:
         return {"logged": self._context.metrics.send(),
                 "tokens": self._ahead.own_tokens if self._ahead else [],
                 "asks for cut": self._asks_for_cut,
-                "split": self._account and self._account.tell(),
                 "computed": self._grants and [
                     (x.batch, self._extra_tokens.get(x.batch, 0))
                     for x in self._grants.computed]}
@@ -403,9 +394,6 @@ class Window:
             self._context.metrics.receive(x["logged"] for x in told.values())
         if any(x["asks for cut"] for x in told.values()):
             self._group.cutter.start_cutting(result.first)
-        if account := self._account:
-            account.hear({rank: x["split"] for rank, x in told.items()})
-            self._account = None
         if ahead := self._ahead:
             ahead.take_tokens({rank: x["tokens"] for rank, x in told.items()})
             self._ahead = None
@@ -468,9 +456,6 @@ class Window:
     def _announce_weights(self) -> None:
         """Mini-batches that the window has adopted do not make the gradient
         larger."""
-        if self.is_split:
-            self._passes.weigh_window((1, 1 / len(self._pieces)))
-            return
         if self._grants:
             sizes = [x.cut.count for x in self._grants.computed]
             self._passes.count_granted(sizes)
@@ -481,13 +466,16 @@ class Window:
     # ---- lost members ----
 
     def _find_missing(self, ranks: Collection[int]) -> list[_Piece]:
-        return [x for x in self._pieces if x.rank not in ranks]
+        return [x for x in self._pieces
+                if x.rank not in ranks and not self._is_summed]
 
     def _replace_lost(self) -> None:
         """The window was cut before the members knew of a loss."""
         cutter = self._group.cutter
         missing = self._find_missing([rank for rank, _, _ in cutter.latest])
-        if self._is_void([x for x in missing if x.rank is not None]):
+        if self.is_split:
+            self._split()
+        elif self._is_void([x for x in missing if x.rank is not None]):
             self.peek()  # the loader keeps its order and its random numbers
             n_before = self._count_own()
             self._cut_anew()
@@ -498,8 +486,7 @@ class Window:
 
     def _is_void(self, missing: list[_Piece]) -> bool:
         """Whether the other shares are of no use without these pieces."""
-        return (bool(missing) and (self.is_split or not self.is_whole)
-                and self._is_redone())
+        return bool(missing) and not self.is_whole and self._is_redone()
 
     def _repeat(self, missing: list[_Piece]) -> None:
         """The run has counted the samples of the other pieces already."""
@@ -513,7 +500,6 @@ class Window:
             for x in self._own if x.cut.count for row in x.cut.own))
 
     def _cut_anew(self) -> None:
-        self.is_split = False
         self._own.clear()
         self._pieces = self._divide([_Piece(i, None, range(cut.n_rows))
                                      for i, cut in enumerate(self._cuts)])

@@ -105,9 +105,11 @@ class Passes:
     def state(self, coming: Pass) -> None:
         self.current = coming
 
-    def restate(self, **fields: Any) -> None:
-        """The next step reports its only mini-batch with these fields."""
-        self.new[-1] = replace(self.new[-1], **fields)
+    def restate(self, shared: Cut) -> None:
+        """The next step reports this share of its only mini-batch."""
+        cut, = self.new
+        self.new[0] = replace(cut, is_whole=shared.is_whole,
+                              count=shared.count * cut.size // shared.size)
 
     def add_samples(self, n: int) -> None:
         """This worker computes so many in place of a lost one."""

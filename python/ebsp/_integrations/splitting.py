@@ -3,15 +3,18 @@
 
 Every member then makes the pass on the whole mini-batch. To the adapter it is
 the lead's, and a dummy batch in the others, so logs and counts are the lead's.
-The window all-reduces as ever, and has the pass repeated if a member is lost.
+Each backward pass all-reduces at once, because the step may use its gradient.
 """
 from __future__ import annotations
 
 from functools import partial
 from typing import Any
 
+from torch.nn import Parameter
+
 from .._accumulation.window import Window
-from .._follow.parts import take_scaler
+from .._follow.parts import list_reached, take_scaler
+from .._follow.template import give_zeros
 from .._group.events import Listener
 from .._lockstep.torch.run import TorchRun
 from .._patch import loops, names, pytorch
@@ -23,7 +26,6 @@ class Splitting(Listener):
         self._run, self._group = run, run.group
         self._calls: Calls | None = None  # until then no module is wrapped
         self._window: Window | None = None  # while its calls are split
-        self._n_passes = 0  # backward, in that window
         self._n_changes = -1  # of the members, when they last compared notes
 
     def on_trainer_pass(self, planner: Any, window: Window, task: Any) -> None:
@@ -36,8 +38,7 @@ class Splitting(Listener):
             self._n_changes = group.n_changes
             account.load(bool(group.from_lead("split calls",
                                               lambda: account.is_idle)))
-        self._window, self._n_passes = window, 0
-        window.follow(account)
+        self._window = window
         calls.begin_batch(window.cut.key, True)
 
     def on_step(self) -> None:
@@ -59,19 +60,21 @@ class Splitting(Listener):
         return calls
 
     def _backward(self, own: Any, *args: Any, **options: Any) -> None:
-        calls, window = self._calls, self._window
+        run, calls, window = self._run, self._calls, self._window
         if calls:
             calls.check_pass()
-        if not (calls and window and window.is_split and window.is_due
-                and self._run.gradients.get_pass_factor() is None):
+        if not (calls and window and run.gradients.get_pass_factor() is None):
             own(*args, **options)
             return
-        self._n_passes += 1
-        window.share_pass(
-            calls.account.make_cut(window.cut.key, window.largest)
-            if self._n_passes == 1 else None)
+        if run.passes.new:
+            run.passes.restate(calls.account.make_cut(window.cut.key,
+                                                      window.largest))
         scaler = take_scaler()
-        with calls.computing(None):
-            calls.passes.make_in_window(
-                partial(own, *args, **options), scaler,
+        with window.splitting(calls.passes.find_pass), calls.computing(None):
+            has_run = calls.passes.make(
+                partial(own, *args, **options), None, scaler,
                 scaler and float(scaler.get_scale()) or 1.0)
+        if not has_run:  # an adversarial training reads that of its input
+            reached = list_reached(args[0] if args else options["tensors"])
+            give_zeros([x for x in reached if not isinstance(x, Parameter)],
+                       {})

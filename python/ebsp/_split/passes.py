@@ -29,10 +29,6 @@ from .channel import Channel, Stage
 _OPTIONS = "retain_graph", "create_graph", "grad_variables", "inputs"
 
 
-def _name_options(compute: partial[None]) -> dict[str, Any]:
-    return {**dict(zip(_OPTIONS, compute.args[2:])), **compute.keywords}
-
-
 def _multiply(gradients: Gradients, factor: float) -> Gradients:
     """The members may scale their losses differently."""
     return [x if x is None or factor == 1 else x.float() * factor
@@ -68,10 +64,18 @@ class Passes:
         """`compute` is the script's backward pass, and `cut` its mini-batch if
         that is a new one. Returns whether this worker has run that graph."""
         group, run = self._group, self._run
-        options, direct = self._begin(compute, scale)
+        named = {**dict(zip(_OPTIONS, compute.args[2:])), **compute.keywords}
+        inputs = named.get("inputs")
+        options = {"retain_graph": bool(named.get("retain_graph")),
+                   "inputs": as_list(list(inputs.values()) if isinstance(
+                       inputs, Mapping) else inputs) or None}
+        self._scale, self._visited = scale, []
+        self._channel.begin_pass()
         if cut:
             run.passes.deliver(cut)
-        work: Callable[[], None] | None = direct
+        work: Callable[[], None] | None = partial(
+            self._direct, compute, None if named.get("create_graph")
+            else options)
         has_run = is_repair = False
         while work and group.is_active:
             lead, has_run = group.lead, has_run or group.leads
@@ -86,50 +90,22 @@ class Passes:
                 work, is_repair = partial(self._repair, lost, options), True
             else:
                 work = None
-        self._end(compute, has_run)
-        return has_run
-
-    def make_in_window(self, compute: partial[None], scaler: Any,
-                       scale: float) -> None:
-        """The window all-reduces, and makes up for lost members."""
-        options, direct = self._begin(compute, scale)
-        leads = self._group.leads
-        self._compute(direct if leads else partial(self._serve, options),
-                      scaler)
-        self._end(compute, leads)
-
-    def _begin(self, compute: partial[None], scale: float
-               ) -> tuple[dict[str, Any], Callable[[], None]]:
-        """Returns the options for each part's pass, and the lead's work."""
-        named = _name_options(compute)
-        inputs = named.get("inputs")
-        options = {"retain_graph": bool(named.get("retain_graph")),
-                   "inputs": as_list(list(inputs.values()) if isinstance(
-                       inputs, Mapping) else inputs) or None}
-        self._scale, self._visited = scale, []
-        self._channel.begin_pass()
-        return options, partial(self._direct, compute,
-                                None if named.get("create_graph") else options)
-
-    def _end(self, compute: partial[None], has_run: bool) -> None:
-        named, self._owed = _name_options(compute), {}
-        if not (named.get("retain_graph") or named.get("create_graph")):
+        self._owed = {}
+        if not (options["retain_graph"] or named.get("create_graph")):
             self._release([] if has_run else compute.args[:1]
                           or [named["tensors"]])
-
-    def _compute(self, work: Callable[[], None], scaler: Any) -> None:
-        def compute() -> None:
-            self._run.scalers.assume_pass(scaler)
-            work()
-
-        self._run.gradients.make_pass(compute)
+        return has_run
 
     def _reduce(self, work: Callable[[], None], scaler: Any) -> None:
+        def compute() -> None:
+            run.scalers.assume_pass(scaler)
+            work()
+
         run, self._told = self._run, {}
         self._weight, self._has_led = 1 / self._group.size, self._group.leads
         run.all_reduce.carry(self)
         try:
-            self._compute(work, scaler)
+            run.gradients.make_pass(compute)
         finally:
             run.all_reduce.carry(None)
 

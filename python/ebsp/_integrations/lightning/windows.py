@@ -104,6 +104,7 @@ class Turns:
         self._output: Any = None  # of the last pass, detached
         self._transferred: Any = None  # describes the rows of this turn
         self._is_new_turn = False  # training_step has not got them yet
+        self._replaced: list[Any] = []  # by a test, with these rows
         self._monitored = _list_monitored(module.trainer)  # and not judged yet
 
     def iterate(self, n_batches: int | None) -> Iterator[Any] | None:
@@ -124,7 +125,7 @@ class Turns:
             self.window = window
             for self._turn in range(len(window)):
                 self.is_idle = not window.has_pass()
-                self._is_new_turn = not self.is_idle
+                self._is_new_turn, self._replaced = not self.is_idle, []
                 if self.is_idle:
                     lightning.skip_next_transfer_hook(self._module)
                     self._args = self._args or (window.slicer.load_apart(
@@ -149,6 +150,8 @@ class Turns:
 
     def training_step(self, window: Window, batch: Any, *number: int) -> Any:
         """Lightning calls `backward` only for an output with a loss."""
+        if self._replaced and not self._is_new_turn:  # a further closure
+            batch, = self._replaced
         self._check_rows(batch)
         self._args = batch, *number
         output = self._output if self.is_idle else self._compute(window, batch)
@@ -203,13 +206,15 @@ class Turns:
                     self._module.backward(scaler.scale(loss) if scaler
                                           else loss)
 
-        trainer = self._module.trainer
+        trainer, given = self._module.trainer, batch
         batch = self._planner.begin_pass(window, trainers.Task(
             self._module, rehearse, batch,
             is_in_last_step=trainer.global_step + 1 == trainer.max_steps or (
                 window.ends_epoch
                 and trainer.current_epoch + 1 == trainer.max_epochs),
             prepare=lambda rows: lightning.transfer(trainer, rows)))
+        if batch is not given:
+            self._replaced = [batch]
         n_calls: Counter[str] = Counter()
         logged = []
 
