@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Meetings from script to script, among real processes."""
 import multiprocessing
+import time
 
 import pytest
 
@@ -20,7 +21,7 @@ class Member:
     n_changes = 0
 
     def __init__(self, rank, barrier, notes):
-        self.rank, self._barrier, self._notes = rank, barrier, notes
+        self.rank, self.barrier, self._notes = rank, barrier, notes
         self._before_next, self.n_calls = [], 0
         self.call_before_next = self._before_next.append
 
@@ -32,17 +33,18 @@ class Member:
             self._before_next.pop()()
         self.n_calls += 1
         self._notes[self.rank] = what, _tree.join(note)
-        self._barrier.wait()
+        self.barrier.wait()
         found = self._notes.copy()
-        self._barrier.wait()
+        self.barrier.wait()
         if any(x != what for x, _ in found.values()):
             return {}
         return {rank: memoryview(found[rank][1]) for rank in range(N)}
 
 
-def play(disturb):
+def play(disturb, stride=1):
     """Returns for each member what it has heard, and its calls to the run.
-    `disturb` comes before one meeting of the last, and may replace that."""
+    `disturb` comes before one meeting of the last, and may replace that.
+    The places are `stride` apart."""
     def take_part(member):
         meetings, heard = direct.Direct(member, Meetings(member)), []
         for i in range(N_MEETINGS):
@@ -50,7 +52,7 @@ def play(disturb):
                 heard.append([])
                 continue
             note = [_tree.Part.of(bytes([i, member.rank]))]
-            found = meetings.meet("a test", (0, 0, i, 0), note,
+            found = meetings.meet("a test", (0, 0, stride * i, 0), note,
                                   is_last=i == N_MEETINGS - 1)
             heard.append([tuple(x) for x in found.values()])
         results[member.rank] = heard, member.n_calls
@@ -75,6 +77,7 @@ def list_notes(without=None):
 @pytest.fixture(autouse=True)
 def near(monkeypatch):
     monkeypatch.setenv("EBSP_NEAR", "1")
+    monkeypatch.setattr(direct, "_PATIENCE", 600)
 
 
 def test_only_the_first_and_the_last_meeting_pass_the_run():
@@ -95,3 +98,16 @@ def test_a_member_that_makes_another_call_is_not_waited_for():
         return not member.try_exchange("an all-reduce", [])
 
     assert play(go_elsewhere) == [(list_notes(without=ODD), 6)] * N
+
+
+@pytest.mark.parametrize("stride", [1, 0, -1])
+def test_all_hear_a_member_that_comes_after_their_patience(monkeypatch,
+                                                           stride):
+    """A layer may run twice, and a model may begin again."""
+
+    def come_late(member):
+        while member.barrier.n_waiting < N - 1:
+            time.sleep(0.01)
+
+    monkeypatch.setattr(direct, "_PATIENCE", 0.05)
+    assert [x for x, _ in play(come_late, stride)] == [list_notes()] * N

@@ -4,9 +4,7 @@
 A meeting through the run begins a *series*, in which each member sends its
 notes to all others over sockets. A member says that its series ends before it
 makes its next call to the run. So one that goes elsewhere is not waited for,
-and all meet through the run instead. There is no time limit, because a member
-that had given up would be a meeting behind the others. The run ends one that
-hangs, and that closes its sockets.
+and all meet through the run instead.
 """
 from __future__ import annotations
 
@@ -23,6 +21,8 @@ from .group import Group
 from .meetings import PLACE, Meetings, Notes, Place
 
 _MOST_BYTES = 1 << 16  # of a note; a socket holds two of these
+_PATIENCE = 1.0  # seconds; after these the run watches over a late member
+_EARLIEST = -1 << 63, 0, 0, 0  # of all places
 _END = b"\0"
 _PID = struct.Struct("i")  # which also begins the credentials of a socket
 
@@ -53,7 +53,7 @@ class Direct:
         if self._is_open and not is_last and (
                 sum(x.size for x in note) <= _MOST_BYTES):
             self._send(message := PLACE.pack(*place) + _tree.join(note))
-            if found := self._listen(message):
+            if found := self._listen(what, message):
                 return found
         if not (found := self._meetings.meet(what, place, note)):
             return {}
@@ -85,13 +85,21 @@ class Direct:
         """A member may be lost after it has sent its own note, which then
         counts in all others."""
         for link in self._links.values():
-            with contextlib.suppress(ConnectionError):
+            with contextlib.suppress(OSError):
                 link.send(message, socket.MSG_NOSIGNAL)
 
-    def _listen(self, own: bytes) -> Notes:
-        """The notes of all members, if they are at the same place."""
-        began_ns = monotonic_ns()
-        heard = {rank: self._receive(rank) for rank in self._links}
+    def _listen(self, what: str, own: bytes) -> Notes:
+        """The notes of all members, if they are at the same place. Only the
+        run can drop a member that hangs. A call from the earliest place lasts
+        until each other one is dropped or has made a call, and so has sent
+        whatever it will, and that call goes on waiting for this member."""
+        began_ns, heard = monotonic_ns(), {}
+        for rank in self._links:
+            heard[rank] = self._receive(rank)
+            if not heard[rank] and rank in self._unended and self._is_open:
+                self._group.count_wait(monotonic_ns() - began_ns)
+                self._meetings.meet(what, _EARLIEST, ())
+                began_ns, heard[rank] = monotonic_ns(), self._receive(rank)
         self._group.count_wait(monotonic_ns() - began_ns)
         if any(x[:PLACE.size] != own[:PLACE.size] for x in heard.values()):
             return {}
@@ -100,14 +108,18 @@ class Direct:
                 for rank in sorted(heard)}
 
     def _receive(self, rank: int) -> bytes:
-        """Empty if that member is lost, or has ended its series. The error of
-        a lost one comes once, and before what it has sent."""
+        """Empty if that member is late, is lost, or has ended its series. The
+        error of a lost one comes once, and before what it has sent."""
         while rank in self._unended:
-            with contextlib.suppress(ConnectionResetError):
+            try:
                 message = self._links[rank].recv(PLACE.size + _MOST_BYTES)
-                if len(message) >= PLACE.size:
-                    return message
-                self._unended.remove(rank)
+            except ConnectionResetError:
+                continue
+            except TimeoutError:
+                break
+            if len(message) >= PLACE.size:
+                return message
+            self._unended.remove(rank)
         return b""
 
     # ---- the sockets ----
@@ -147,7 +159,7 @@ class Direct:
     def _keep(self, link: socket.socket, ranks: dict[int, int]) -> None:
         if (rank := ranks.get(_find_pid(link))) is not None:
             self._links[rank] = link.dup()
-            self._links[rank].setblocking(True)
+            self._links[rank].settimeout(_PATIENCE)
 
     def _close(self) -> None:
         """The processes of a loader may have copies of the sockets."""
