@@ -86,6 +86,8 @@ _SEQUENCES: dict[str, Any] = {"tuple": tuple, "set": set, "deque": deque}
 _MAPPINGS: dict[str, Any] = {"counter": Counter, "ordered": OrderedDict,
                              "dict": dict}
 _PLAIN = (type(None), bool, int, str)
+_write_json = json.JSONEncoder(separators=(",", ":"),
+                               check_circular=False).encode
 
 
 def _is_of_numpy(x: Any) -> bool:
@@ -197,15 +199,27 @@ class _Writer:
         return key
 
 
+def _take_apart(tree: Any) -> tuple[bytes, list[Part]]:
+    """The head of the file, and its arrays."""
+    writer = _Writer()
+    text = _write_json(writer.encode(tree))
+    header = _write_json({"__metadata__": {_KEY: text},
+                          **writer.header}).encode()
+    header += b" " * (-len(header) % 8)
+    return len(header).to_bytes(8, "little") + header, writer.parts
+
+
 def pack(tree: Any) -> list[Part]:
     """The parts of the file. They refer to the arrays, so nothing is copied
     yet, and no device is used."""
-    writer = _Writer()
-    text = json.dumps(writer.encode(tree), separators=(",", ":"))
-    header = json.dumps({"__metadata__": {_KEY: text}, **writer.header},
-                        separators=(",", ":")).encode()
-    header += b" " * (-len(header) % 8)
-    return [Part.of(len(header).to_bytes(8, "little") + header), *writer.parts]
+    head, arrays = _take_apart(tree)
+    return [Part.of(head), *arrays]
+
+
+def to_bytes(tree: Any) -> bytes:
+    """The file in one piece."""
+    head, arrays = _take_apart(tree)
+    return head + join(arrays)
 
 
 def join(parts: Iterable[Part]) -> bytes:

@@ -46,7 +46,7 @@ def _find_note() -> Path | None:
 def _write(note: Path, generators: TorchGenerators) -> None:
     note.parent.mkdir(exist_ok=True)
     new = note.with_suffix(".new")
-    new.write_bytes(_tree.join(_tree.pack(generators.save())))
+    new.write_bytes(_tree.to_bytes(generators.save()))
     new.replace(note)
 
 

@@ -28,7 +28,7 @@ class Page(NamedTuple):
 
     @staticmethod
     def of(number: int, tree: Any) -> Page:
-        return Page(number, _tree.join(_tree.pack(tree)))
+        return Page(number, _tree.to_bytes(tree))
 
     @property
     def size(self) -> int:

@@ -50,7 +50,7 @@ class FastForward:
             return None
         if not self._group.wants_place:
             return position, None
-        opening = _tree.join(_tree.pack(self._feed.save(position)))
+        opening = _tree.to_bytes(self._feed.save(position))
         return position, base64.b64encode(opening).decode()
 
     def enter(self, call: Callable[[int], bytes | None], flags: int) -> None:

@@ -67,7 +67,7 @@ class Replay:
     def write_place(self, batch: int) -> Any:
         """For the lead's note."""
         return self._group.wants_place and [batch, base64.b64encode(
-            _tree.join(_tree.pack(self.order))).decode()]
+            _tree.to_bytes(self.order)).decode()]
 
     def save(self, batch: int) -> dict[str, Any]:
         return {"batch": batch, "steps": self.steps, "order": self.order,

@@ -109,13 +109,16 @@ class Values:
 
     def end_batch(self) -> None:
         """If the lead is lost, a member that splits calls has its values,
-        unless the script has lines for the lead alone."""
-        group, is_live = self._group, self._run.membership.is_live
-        self._journal.end_turn(is_live, group.leads, group.size == 1 or (
-            self._loop.splits and not self._has_lead_part))
+        unless the script has lines for the lead alone. Any other member goes
+        back to the beginning of the step, and needs the pages before that."""
+        group, loop = self._group, self._loop
+        is_live = self._run.membership.is_live
+        self._journal.end_turn(
+            is_live, group.leads, may_wait=group.size == 1 or loop.is_in_window
+            or loop.splits and not self._has_lead_part)
         self._has_followed |= is_live and not group.leads
         self._have_others_skipped |= (is_live and group.size > 1
-                                      and self._loop.may_skip())
+                                      and loop.may_skip())
         if self._have_others_skipped and self._journal.has_reads:
             group.keep_lead()  # they may have read false losses
 
