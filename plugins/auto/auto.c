@@ -478,7 +478,7 @@ static const struct ebsp_policy policy = {
     .needs = EBSP_CAN_LOCAL_STEPS | EBSP_CAN_BITS,
     .offers = EBSP_OFFERS_SHARES,
     .name = "auto",
-    .version = "1.13",
+    .version = "1.14",
     .summary = "balance, with the bits, local steps and machines that the "
                "links allow",
     .options = options,

@@ -91,7 +91,7 @@ static const struct ebsp_policy balance = {
     EBSP_POLICY_HEAD,
     .offers = EBSP_OFFERS_SHARES,
     .name = "balance",
-    .version = "1.14",
+    .version = "1.15",
     .summary = "rounds whose mini-batches let all workers finish together",
     .options = options,
     .n_options = sizeof options / sizeof options[0],

@@ -107,10 +107,11 @@ change_kind(struct balance *b)
 }
 
 /* The first steps of a new size are untimed because they may compile code.  If
- * they take no longer than expected they have not, and count at once. */
+ * they take no longer than expected they have not, and count at once.  Only a
+ * delay in the worker's own time is the price of a size, and no other pause. */
 static int
 is_plausible(struct balance *b, const struct worker *w, uint64_t share,
-             double ns)
+             double ns, double own_ns)
 {
     struct cost_line line;
     double expected_ns;
@@ -124,7 +125,8 @@ is_plausible(struct balance *b, const struct worker *w, uint64_t share,
                        w->cost.recent[(w->cost.n - 1) % COST_MEMORY].samples));
     if (ns <= PLAUSIBLE * expected_ns)
         return 1;
-    b->lockstep.new_size_ns = fmax(b->lockstep.new_size_ns, ns - expected_ns);
+    b->lockstep.new_size_ns =
+        fmax(b->lockstep.new_size_ns, fmin(ns, own_ns) - expected_ns);
     return 0;
 }
 
@@ -157,6 +159,7 @@ time_push(struct balance *b, const struct ebsp_event *e)
     int is_untimed = !is_timed(b, e);
     int64_t ns = balance_get_time(b, e) / work.times;
     int64_t busy_ns = e->compute_ns + e->data_ns;
+    int64_t own_ns = busy_ns > 0 ? busy_ns / work.times : ns;
 
     m->last_ns = 0;
     if (solo_observe(b, e) || work.share == 0 || m->rests)
@@ -169,17 +172,16 @@ time_push(struct balance *b, const struct ebsp_event *e)
     if (is_untimed && w->cost.n == 0)
         b->lockstep.first_ns = fmax(b->lockstep.first_ns, (double)busy_ns);
     if (is_untimed && (planned_is_told(e) || may_have_skipped(e) ||
-                       !is_plausible(b, w, work.share, (double)ns)))
+                       !is_plausible(b, w, work.share, (double)ns, (double)own_ns)))
         return;
     if (busy_ns > 0)
         m->loading += ((double)e->data_ns / (double)busy_ns - m->loading) *
                       (m->busy.n > 0 ? SMOOTHING : 1);
-    busy_ns = busy_ns > 0 ? busy_ns / work.times : ns;
     if (planned_is_told(e)) {
-        planned_observe(b, e, ns, busy_ns);
+        planned_observe(b, e, ns, own_ns);
     } else {
         observe(e, &w->cost, work.share, ns);
-        observe(e, &m->busy, work.share, busy_ns);
+        observe(e, &m->busy, work.share, own_ns);
     }
     m->last_ns = (double)ns;
     m->last_share = work.share;

@@ -13,6 +13,7 @@
  * A run that only estimates its gain asks for solos.  It gets one in every
  * second round, because two in a row would make the others leave. */
 #include "balance/balance.h"
+#include "common/median.h"
 
 #include <math.h>
 
@@ -59,14 +60,10 @@ find_soloist(struct balance *b)
 static double
 get_usual(const struct solo *s)
 {
-    double least = INFINITY, most = 0, sum = 0;
+    struct solo copy = *s;
 
-    for (uint32_t i = 0; i < s->n && i < KEPT_SOLOS; i++) {
-        least = fmin(least, s->ns[i]);
-        most = fmax(most, s->ns[i]);
-        sum += s->ns[i];
-    }
-    return s->n < KEPT_SOLOS ? most : sum - least - most;
+    return s->n < KEPT_SOLOS ? fmax(s->ns[0], s->ns[1])
+                             : median_find(copy.ns, KEPT_SOLOS);
 }
 
 /* The first solo is slow, and so may lose by SLACK. */
@@ -88,6 +85,7 @@ get_rival(const struct balance *b, double round_ns)
     return fmin(round_ns, b->lockstep.best_ns);
 }
 
+/* The first shares are a guess, so what they waste says nothing. */
 static int
 is_due(struct balance *b, const struct member *lead, double round_ns)
 {
@@ -95,6 +93,8 @@ is_due(struct balance *b, const struct member *lead, double round_ns)
 
     if (s->n > 0)
         return is_due_again(b, get_rival(b, round_ns));
+    if (b->lockstep.n_splits == 0)
+        return 0;
     stake_count(&s->stake, lead, (double)lead->last_share, round_ns);
     return b->lockstep.possible.n > 0 ||
            stake_is_high(&s->stake, LEAST_STAKE_NS);

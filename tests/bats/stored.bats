@@ -45,7 +45,7 @@ is_followed() {
 @test "runs of every policy replay with every action as recorded" {
     local run
     unpack_versions
-    unpack balance-1.14
+    unpack balance-1.15
     for run in ?/runs/* 2/loops/*/ {runs,loops,trials}/*; do
         echo "$run"
         if [[ $run == @(1/runs/@(elasticbsp|stopped)|2/runs/@(auto|balance|version)|2/loops/@(accumulated|split)/) ]]; then

@@ -99,6 +99,23 @@ a_new_size_has_to_pay(void)
     end(&s);
 }
 
+static void
+a_pause_is_no_price_of_a_size(void)
+{
+    struct world s = {.device = {{.each = 1}, {.each = 3}}};
+
+    begin(&s, "balance");
+    while (s.seat[0].share != 96 && s.n_steps < 30)
+        play(&s, 1);
+    s.sum = 10000;
+    play(&s, 1);
+    s.sum = 0;
+    s.device[1].each = 1.8;
+    play(&s, 30);
+    ok(s.seat[0].share < 90, "a pause of the coordinator delays no new size");
+    end(&s);
+}
+
 /* Returns the first worker's share after five changes of speed.  The last one
  * makes the shares cost a tenth. */
 static uint64_t
@@ -648,6 +665,7 @@ main(void)
     shares_settle_at_once();
     sizes_are_few();
     a_new_size_has_to_pay();
+    a_pause_is_no_price_of_a_size();
     late_corrections();
     unsteady_times();
     whole_mini_batches();
