@@ -13,6 +13,7 @@ import functools
 import sys
 import threading
 import traceback
+from collections import OrderedDict
 from types import (CellType, CodeType, FrameType, FunctionType, MethodType,
                    ModuleType)
 from typing import Any, Callable, Dict, Iterable, Iterator
@@ -61,6 +62,11 @@ def is_restored(kind: type) -> bool:
     return issubclass(kind, Tensor) and (
         kind is Parameter or Parameter not in kind.__mro__
         or is_of_script(kind.__module__))
+
+
+def is_empty(x: Any) -> bool:
+    """Each module has a dozen such containers, for its hooks and members."""
+    return type(x) in (dict, OrderedDict, set, list) and not x
 
 
 def _list_items(x: Any) -> dict[Any, Any]:
@@ -128,10 +134,14 @@ class _ByName:
 
 def _find(roots: Iterable[Any],
           list_holders: Callable[[Any], Iterable[Any]]) -> Objects:
+    def enter(x: Any) -> dict[Any, Any]:
+        if x is None or is_empty(x):
+            return {}
+        return _list_items(x) or dict(enumerate(list_holders(x)))
+
     parts = dict(enumerate(roots))
     return {id(x): x for _, x in _objects.walk(
-        parts, lambda x: _list_items(x) or dict(enumerate(list_holders(x))),
-        _MOST_OBJECTS + _MOST_FOR_ROOT * len(parts))}
+        parts, enter, _MOST_OBJECTS + _MOST_FOR_ROOT * len(parts))}
 
 
 def find_near(owners: Iterable[object], held: Iterable[object]) -> Objects:

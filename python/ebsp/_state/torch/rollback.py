@@ -71,6 +71,10 @@ def _remember(x: Any) -> _Saved | None:
     return None
 
 
+def _remember_as_empty(x: Any) -> _Saved:
+    return _Saved(type(x)(), lambda _: x.clear())
+
+
 def _find_change(x: Any, before: Any) -> list[Any]:
     """What is new in an object whose content was `before`. The list is empty
     if nothing is."""
@@ -170,16 +174,15 @@ class _Tensors(TorchFunctionMode):  # type: ignore[misc]
         return {id(x): [x.detach().clone()] for x in self._data
                 if self._was_moved(x) or self._was_written(x)}
 
-    def restore(self, x: Any) -> None:
-        if not (issubclass(type(x), Tensor) and x in self._data):
-            return
-        if self._was_moved(x):
-            x.data = self._data[x]
-        if self._was_written(x):
-            with contextlib.suppress(RuntimeError):  # it may be expanded
-                self._data[x].copy_(self._copies[x])
-        if x.grad_fn and x in self._leaves and not pytorch.is_view(x):
-            x.detach_()  # as after `total += loss`
+    def restore(self, is_due: Callable[[Tensor], bool]) -> None:
+        for x in filter(is_due, self._data):
+            if self._was_moved(x):
+                x.data = self._data[x]
+            if self._was_written(x):
+                with contextlib.suppress(RuntimeError):  # it may be expanded
+                    self._data[x].copy_(self._copies[x])
+            if x.grad_fn and x in self._leaves and not pytorch.is_view(x):
+                x.detach_()  # as after `total += loss`
 
 
 def _restore_dict(x: dict[Any, Any], saved: dict[Any, Any]) -> None:
@@ -210,10 +213,16 @@ class Snapshot:
         far, shared = reach.find_far(owners, script)
         self._shared = [(x, saved) for key, x in shared.items()
                         if key not in self.near and (saved := _remember(x))]
-        self._found = {**self.near, **far}
-        self._tensors = _Tensors(self._found.values())
-        self._saved = {key: saved for key, x in self._found.items()
-                       if (saved := _remember(x))}
+        found = {**self.near, **far}.values()
+        self._tensors = _Tensors(found)
+        self._empty = list(filter(reach.is_empty, found))
+        self._saved = [(x, saved) for x in found
+                       if not reach.is_empty(x) and (saved := _remember(x))]
+
+    def _list_saved(self) -> list[tuple[Any, _Saved]]:
+        """Leaves out the containers that are still empty."""
+        return self._saved + [(x, _remember_as_empty(x))
+                              for x in filter(None, self._empty)]
 
     @property
     def has_read_graph(self) -> bool:
@@ -233,9 +242,8 @@ class Snapshot:
 
     def has_drawn(self) -> bool:
         """Whether the pass has used one of the script's own generators."""
-        return any(_find_change(x, saved.content)
-                   for key, saved in self._saved.items()
-                   if _objects.is_generator(x := self._found[key]))
+        return any(_find_change(x, saved.content) for x, saved in self._saved
+                   if _objects.is_generator(x))
 
     def has_changed_shared(self) -> bool:
         """Such an object stays as it is, as another thread may have done it.
@@ -246,8 +254,8 @@ class Snapshot:
         """The new values in each object that the pass has changed, by its id.
         The entry 0 describes the writes to tensors, which may change them only
         with later values, as `max_norm` does."""
-        found = {key: _find_change(self._found[key], saved.content)
-                 for key, saved in self._saved.items()}
+        found = {id(x): _find_change(x, saved.content)
+                 for x, saved in self._list_saved()}
         found[0] = self._tensors.writes
         return {**{key: x for key, x in found.items() if x},
                 **self._tensors.list_changes()}
@@ -264,11 +272,13 @@ class Snapshot:
                 yield
         finally:
             has_imported = any(map(is_of_script, set(sys.modules) - imported))
-            for key, x in (self.near if has_imported else self._found).items():
-                if saved := self._saved.get(key):
-                    saved.restore(saved.content)
-                else:
-                    self._tensors.restore(x)
+            self._restore(lambda x: not has_imported or id(x) in self.near)
+
+    def _restore(self, is_due: Callable[[Any], bool]) -> None:
+        for x, saved in self._list_saved():
+            if is_due(x):
+                saved.restore(saved.content)
+        self._tensors.restore(is_due)
 
 
 def rolling_back(owners: Sequence[object]) -> ContextManager[None]:
