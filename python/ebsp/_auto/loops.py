@@ -17,7 +17,7 @@ from torch.nn import ParameterList
 
 from .. import _claim, _command, _process
 from .._follow import parts, readings
-from .._patch import names, pytorch, watched
+from .._patch import names, python, pytorch, watched
 from .._proof import finding
 from .._state.torch.table import can_travel, list_parameters
 from . import loaders
@@ -77,7 +77,8 @@ class _Joiner:
         check_own_memory(parts.list_reached(losses))
         if not _claim.take():
             return False
-        self._join(losses)
+        with python.searching_once():
+            self._join(losses)
         return True
 
     def _join(self, losses: Any) -> None:

@@ -12,6 +12,7 @@ import signal
 import sys
 import weakref
 from inspect import CO_OPTIMIZED
+from itertools import compress
 from types import BuiltinFunctionType, FrameType, ModuleType
 from typing import Any, Callable, Iterator
 
@@ -40,13 +41,37 @@ def thawed() -> Iterator[None]:
         yield
 
 
+def _read_heap() -> tuple[list[Any], list[type]]:
+    with thawed():
+        objects = gc.get_objects()
+    return objects, list(map(type, objects))
+
+
+_list_heap = _read_heap
+
+
+@contextlib.contextmanager
+def searching_once() -> Iterator[None]:
+    """A look at the heap takes a tenth of a second, and so does a collection.
+    While the script makes no objects, one of each serves all searches."""
+    global _list_heap
+    before, _list_heap = _list_heap, functools.cache(_read_heap)
+    collects = gc.isenabled()
+    gc.disable()
+    try:
+        yield
+    finally:
+        _list_heap = before
+        if collects:
+            gc.enable()
+
+
 def find_objects(is_wanted: Callable[[type], bool]) -> list[Any]:
     """Searches the heap for the objects whose class is wanted. A script does
     not pass all of its schedulers, scalers and optimizers to ebsp.join."""
-    with thawed():
-        objects = gc.get_objects()
-    kinds = set(filter(is_wanted, set(map(type, objects))))
-    return [x for x in objects if type(x) in kinds]
+    objects, kinds = _list_heap()
+    wanted = set(filter(is_wanted, set(kinds)))
+    return list(compress(objects, map(wanted.__contains__, kinds)))
 
 
 def find_instances(base: type) -> list[Any]:
