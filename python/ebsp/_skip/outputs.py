@@ -109,6 +109,8 @@ class Outputs:
             if given is None and (turn.observes or uses.needs_outputs) or not (
                     has_losses or self._run.local.is_on):
                 role = Role.LEARNS
+            if turn.observes:  # later steps lack this forward pass
+                self._run.stopwatch.spoil()
         elif may_skip and role is Role.COMPUTES and not group.leads:
             turn.wanted, self._own[batch] = self._wanted, turn
         if may_skip and role is Role.SKIPS:
