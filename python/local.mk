@@ -149,6 +149,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_environment/wheels.py \
 	python/ebsp/_error.py \
 	python/ebsp/_follow/__init__.py \
+	python/ebsp/_follow/bypass.py \
 	python/ebsp/_follow/calls.py \
 	python/ebsp/_follow/first_draws.py \
 	python/ebsp/_follow/flows.py \

@@ -310,7 +310,7 @@ UNIT_TESTS += tests/unit/test_scaling
 FUZZERS += tests/fuzz/fuzz_program
 UNIT_TESTS += tests/unit/test_journal
 BATS_TESTS += tests/bats/journal-store.bats tests/bats/recovery.bats
-BATS_TESTS += tests/bats/waits.bats
+BATS_TESTS += tests/bats/waits.bats tests/bats/lone-worker.bats
 BATS_TESTS += tests/bats/program.bats tests/bats/program-faults.bats \
 	tests/bats/program-commands.bats tests/bats/program-models.bats
 EXTRA_DIST += tests/bats/program.bash tests/bats/loops.bash

@@ -197,7 +197,8 @@ def test_no_tensor_that_the_compiler_traces_reaches_a_run():
         with names.until(scope):
             norms.replace(run.normalize, breaks_graphs=False)
             losses.watch_means(run.observe)
-            loops.wrap_calls(observer)
+            loops.wrap_modules(observer)
+            loops.wrap_losses(observer)
         compute(torch.eye(2), torch.arange(2)).backward()
     assert not run.mock_calls
     for (_, (args, _)), _ in observer.enter.call_args_list:

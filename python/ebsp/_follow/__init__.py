@@ -8,6 +8,7 @@ it is, and exchange the results.
 
     loop.py         what a worker does in each turn
     calls.py        skips the calls of modules
+    bypass.py       leaves these calls alone in a worker that is alone
     sizes.py        foresees the shapes of their outputs
     repeats.py      skips the evaluations that a replay repeats
     samples.py      skips the loads of the loader that trains

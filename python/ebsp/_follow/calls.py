@@ -22,6 +22,7 @@ from .._script import find_site
 from .._state.torch.tensors import as_list
 from .._sync.torch.nodes import list_leaves, sort
 from . import readings
+from .bypass import Bypass
 from .repeats import Repeats
 from .sizes import Shapes, Sizes
 from .template import Template, find_tensors, keep
@@ -93,6 +94,7 @@ class Calls:
         self._is_obstructed = self._skips = False  # the turn in hand
         self.types: set[torch.dtype] = set()  # of the outputs that were kept
         self.notes_losses = True  # for other workers, or for a comparison
+        self.bypass = Bypass()
         self.repeats = Repeats()
         self.uses = Uses()
         self.begin_batch()
@@ -132,6 +134,12 @@ class Calls:
     def forget_outputs(self) -> None:
         self._templates.clear()
 
+    @property
+    def is_outside(self) -> bool:
+        """Whether the loop's own lines run, and no call of theirs."""
+        return readings.is_of_loop() and not (self.is_inside
+                                              or self.bypass.hides_call)
+
     @contextlib.contextmanager
     def unwatched(self) -> Iterator[None]:
         was_inside, self.is_inside = self.is_inside, True
@@ -144,7 +152,7 @@ class Calls:
               below: loops.Observer | None = None) -> None:
         """These wrappers come last, so that they can leave out all others.
         `backward` gets each outermost pass, its losses, and whether it retains
-        the graph. See loops.wrap_calls for `below`."""
+        the graph. See loops.wrap_modules for `below`."""
         def wrapper(own: Any, *args: Any, **options: Any) -> None:
             self._give_up_call()
             if self.is_inside:  # as in a reentrant checkpoint
@@ -156,14 +164,15 @@ class Calls:
                          any([*args[2:4], options.get("retain_graph"),
                               options.get("create_graph")]))
 
-        loops.wrap_calls(self, below)
+        self.bypass.watch(partial(loops.wrap_modules, self, below))
+        loops.wrap_losses(self)
         loops.wrap_differentiation(self._differentiate)
         pytorch.wrap_backward(wrapper)
 
     # ---- the forward pass ----
 
     def enter(self, callee: Any, inputs: Any) -> tuple[Any] | None:
-        if not readings.is_of_loop():
+        if self.bypass.is_on or not readings.is_of_loop():
             return None
         self.uses.enter(inputs)
         is_model, tensors = _has_weights(callee), find_tensors(inputs)
@@ -231,7 +240,7 @@ class Calls:
         return None
 
     def leave(self, outputs: list[Any]) -> None:
-        if readings.is_of_loop():
+        if not self.bypass.is_on and readings.is_of_loop():
             self._end_call(outputs)
             self.uses.leave(outputs, self._skips)
 
@@ -256,6 +265,9 @@ class Calls:
 
     def _give_up_call(self) -> None:
         """A module that makes a backward pass itself is never skipped."""
+        if readings.is_of_loop() and (self._running or not self.is_inside
+                                      and self.bypass.hides_call):
+            self.bypass.end()
         if self._running:
             self._pending.discard(self._running[0])
             if readings.is_of_loop():

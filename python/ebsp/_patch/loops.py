@@ -12,6 +12,7 @@ import torch
 from torch.compiler import is_compiling
 from torch.utils.data import dataloader
 
+from .._script import walk_callers
 from . import losses, names
 from .names import Names, optional, present, wrap
 from .pytorch import get_members, is_in_compiler, is_own_hook, uncompiled
@@ -29,7 +30,7 @@ def list_names() -> list[Names]:
                     "_SingleProcessDataLoaderIter "
                     "_MultiProcessingDataLoaderIter"),
             present(torch.nn.Module(), "_forward_hooks _forward_pre_hooks "
-                    "_backward_hooks"),
+                    "_backward_hooks _call_impl"),
             optional("_C _nn _backward_pre_hooks _post_accumulate_grad_hooks "
                      "_orig_mod _compiled_call_impl")]
 
@@ -86,14 +87,17 @@ class Observer(Protocol):
         """The call was made. The list is empty if that has failed."""
 
 
-def wrap_calls(observer: Observer, below: Observer | None = None) -> None:
-    """`below` sees only modules, and only the calls that `observer` lets pass.
-    Hooks on modules could not leave a call out."""
+def wrap_modules(observer: Observer, below: Observer | None = None) -> None:
+    """`below` sees only the calls that `observer` lets pass. Hooks on modules
+    could not leave a call out."""
     module = torch.nn.Module
     plain = module.__call__
     own = _observe(plain, plain, below, below) if below else plain
     names.assign(module, "__call__",
                  _observe(own, plain, observer, below or observer))
+
+
+def wrap_losses(observer: Observer) -> None:
     for name in _LOSSES:
         loss = getattr(torch._C._nn, name)
         names.assign(torch._C._nn, name,
@@ -101,10 +105,9 @@ def wrap_calls(observer: Observer, below: Observer | None = None) -> None:
         losses.keep_scriptable(torch._C._nn, name)
 
 
-def wrap_modules(observer: Observer) -> None:
-    plain = torch.nn.Module.__call__
-    names.assign(torch.nn.Module, "__call__",
-                 _observe(plain, plain, observer, observer))
+def is_in_module() -> bool:
+    """Whether the call of a module has led to this one."""
+    return any(x.f_code.co_name == "_call_impl" for x, _ in walk_callers())
 
 
 def _observe(own: _Function, plain: _Function, observer: Observer,
@@ -139,6 +142,10 @@ def _observe(own: _Function, plain: _Function, observer: Observer,
 def list_forward_hooks(module: Any) -> list[Any]:
     return [*module._forward_pre_hooks.values(),
             *module._forward_hooks.values()]
+
+
+def count_forward_hooks(module: Any) -> int:
+    return len(module._forward_pre_hooks) + len(module._forward_hooks)
 
 
 def has_backward_hooks(x: Any) -> bool:

@@ -317,6 +317,13 @@ class Loop(loop.Loop):
         return not self._membership.is_live or not self.splits and (
             max(_process.workers(), self._group.size) > 1)
 
+    @property
+    def is_alone(self) -> bool:
+        """Whether no call of the mini-batch in hand needs to be seen. If a
+        resting worker may skip it, it needs its seed."""
+        return (self._membership.is_live and self._group.size == 1
+                and self.batch >= FIRST_SKIPPED and not self.may_skip())
+
     def _note_sharing(self) -> None:
         self.has_shared_window = True
         self._group.judge(_abi.REPORT_WATCHED, can_check=False)
@@ -367,7 +374,7 @@ class Loop(loop.Loop):
 
     def complete(self) -> None:
         """The script is about to use its gradients, or to leave its loop."""
-        if self._blocks and readings.is_of_loop() and not self.calls.is_inside:
+        if self._blocks and self.calls.is_outside:
             self._blocks.complete()
 
     def close_window(self) -> None:

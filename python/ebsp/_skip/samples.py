@@ -91,6 +91,7 @@ class Samples(samples.Samples):
 
     def forget(self) -> None:
         """Another training may begin, whose first pass must be a real one."""
+        self._loop.calls.bypass.end_between_calls()
         if not self._pending:
             self._training = self._other = None
         self._loop.calls.forget_outputs()
@@ -128,6 +129,7 @@ class Samples(samples.Samples):
         samples is a place for a call."""
         if reading is not self._training:
             return
+        self._loop.calls.bypass.end_between_calls()
         if is_exhausted:
             self.is_exhausted = True
             self._loop.go_away()
@@ -229,6 +231,7 @@ class Samples(samples.Samples):
             length = reading.count_batches()
             self._begin(self._count(drawn), length and length - drawn.number,
                         not (drawn.is_short and self._template))
+            loop.calls.bypass.count_batch(loop.is_alone)
 
     def _give(self, drawn: Drawn) -> Any:
         loop, began_ns = self._loop, self._group.read_clock()
@@ -245,6 +248,7 @@ class Samples(samples.Samples):
 
     def load_other(self, drawn: Drawn) -> Any:
         """A loop may take its mini-batches without gradients."""
+        self._loop.calls.bypass.end_between_calls()
         batch = super().load_other(drawn)
         if not self._loop.is_evaluating():
             self._values.note_samples(batch)

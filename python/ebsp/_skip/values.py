@@ -90,8 +90,7 @@ class Values:
     # ---- the journal ----
 
     def is_in_script(self) -> bool:
-        return readings.is_of_loop() and not (self._loop.calls.is_inside
-                                              or self._steps.is_inside)
+        return self._loop.calls.is_outside and not self._steps.is_inside
 
     def is_replaying(self) -> bool:
         """A member that is left behind replays the rest of its mini-batch."""

@@ -12,7 +12,6 @@ from torch.optim import Optimizer
 
 from ... import _abi
 from ..._advice import OWN_RESUME
-from ..._follow import readings
 from ..._follow.calls import Calls
 from ..._journal.journal import Journal
 from ..._journal.steps import Steps
@@ -49,8 +48,7 @@ class Values:
     # ---- the journal ----
 
     def is_in_script(self) -> bool:
-        return readings.is_of_loop() and not (self._calls.is_inside
-                                              or self._steps.is_inside)
+        return self._calls.is_outside and not self._steps.is_inside
 
     def is_replaying(self) -> bool:
         return self._exchange.is_repeating
