@@ -7,6 +7,8 @@ The test runs in the lead alone.
 from __future__ import annotations
 
 import contextlib
+from functools import lru_cache
+from itertools import chain, compress
 from typing import Callable, NamedTuple, Sequence
 
 import torch
@@ -23,6 +25,7 @@ from .trials import NO_MEMORY, Failure, Trial, Trials, are_alike
 
 TRAFFIC = "its traffic would take longer than the split saves"
 OTHER_ROWS = "its parts give other rows than the whole call"
+NO_ROWS = "an output, such as a loss, has no rows"
 HARMLESS = TRAFFIC, NO_MEMORY  # these say nothing against earlier splits
 
 
@@ -38,15 +41,19 @@ def count_bytes(tensors: Sequence[Tensor]) -> int:
     return sum(x.numel() * x.element_size() for x in tensors)
 
 
+@lru_cache(maxsize=256)
+def _is_setting(kind: type) -> bool:
+    return issubclass(kind, (int, float, str))
+
+
 def read_settings(module: Module, arguments: Form) -> int:
     """A number that changes if the script adds a hook to the module, or gives
     it another number, flag or text, as an attribute or as an argument."""
     modules = list(module.modules())
-    return hash((
-        repr(arguments.plain),
-        *(len(loops.list_forward_hooks(x)) for x in modules),
-        *(y for x in modules for y in vars(x).values()
-          if issubclass(type(y), (int, float, str)))))
+    values = list(chain.from_iterable(vars(x).values() for x in modules))
+    return hash((repr(arguments.plain),
+                 *map(loops.count_forward_hooks, modules),
+                 *compress(values, map(_is_setting, map(type, values)))))
 
 
 class Test:
@@ -182,8 +189,7 @@ class Test:
         for x, y, axis in zip(part.outputs, whole.outputs, plan.outputs):
             if not are_alike(x, take(y, axis, rows),
                              self._rounding if axis else 0):
-                raise Failure(OTHER_ROWS if axis else "an output, such as a "
-                              "loss, has no rows")
+                raise Failure(OTHER_ROWS if axis else NO_ROWS)
         if not are_alike(part.changes, whole.changes, self._rounding):
             raise Failure(KEEPS)
 
