@@ -171,8 +171,9 @@ time_push(struct balance *b, const struct ebsp_event *e)
     }
     if (is_untimed && w->cost.n == 0)
         b->lockstep.first_ns = fmax(b->lockstep.first_ns, (double)busy_ns);
-    if (is_untimed && (planned_is_told(e) || may_have_skipped(e) ||
-                       !is_plausible(b, w, work.share, (double)ns, (double)own_ns)))
+    if (is_untimed &&
+        (planned_is_told(e) || may_have_skipped(e) ||
+         !is_plausible(b, w, work.share, (double)ns, (double)own_ns)))
         return;
     if (busy_ns > 0)
         m->loading += ((double)e->data_ns / (double)busy_ns - m->loading) *
