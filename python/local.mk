@@ -164,6 +164,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_follow/storing.py \
 	python/ebsp/_follow/template.py \
 	python/ebsp/_follow/uses.py \
+	python/ebsp/_garbage.py \
 	python/ebsp/_generators.py \
 	python/ebsp/_group/__init__.py \
 	python/ebsp/_group/cuts.py \

@@ -4,7 +4,6 @@ no script for being slow while the count advances."""
 from __future__ import annotations
 
 import contextlib
-import gc
 import time
 from dataclasses import dataclass
 from typing import Callable, Iterable, Iterator, TypeVar
@@ -12,6 +11,7 @@ from typing import Callable, Iterable, Iterator, TypeVar
 from . import _abi
 from ._client.client import Client
 from ._error import Error
+from ._garbage import uncollected
 
 _REPORT_SECONDS = 0.5
 
@@ -67,16 +67,13 @@ def over_tensors(client: Client, what: str, total: int = 0) -> Iterator[Tally]:
     A state has several containers for each of them, and Python would search
     these for garbage many times."""
     global _tally
-    outer, was_enabled = _tally, gc.isenabled()
-    gc.disable()
+    outer = _tally
     try:
-        with show(client, what, total) as advance:
+        with uncollected(), show(client, what, total) as advance:
             _tally = Tally(advance, total)
             yield _tally
     finally:
         _tally = outer
-        if was_enabled:
-            gc.enable()
 
 
 def expect(total: int) -> None:

@@ -214,6 +214,14 @@ END
     prints_as_alone
 }
 
+@test "nor with those of a step whose all-reduce the lead has just completed" {
+    verdict="no difference found, apart from what the script has added up in tensors"
+    begin_at 2 'accumulating fatal' --on-worker-loss drop
+    release
+    ends_as_alone
+    prints_as_alone
+}
+
 # bats test_tags=extra
 @test "a step that is made again begins with its own first mini-batch" {
     verdict="no difference found"

@@ -131,6 +131,17 @@ def test_instances_are_found_among_few_and_many_classes(n_others):
         map(id, made))
 
 
+def test_searches_share_one_look_that_keeps_nothing_afterwards():
+    kind = type("Scheduler", (), {})
+    first = kind()
+    with python.searching_once():
+        assert python.find_objects(lambda x: x is kind) == [first]
+        later, first = kind(), weakref.ref(first)
+        assert python.find_objects(lambda x: x is kind) == [first()]
+    assert first() is None
+    assert python.find_objects(lambda x: x is kind) == [later]
+
+
 def test_a_frozen_heap_hides_no_instance_and_keeps_no_garbage():
     kind = type("Scheduler", (), {})
     early, dropped = kind(), kind()

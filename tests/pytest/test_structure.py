@@ -26,6 +26,7 @@ _sketches:     _abi _digest _locations _nested
 _substitute:
 _interface:
 _guards:
+_garbage:
 _command:      _script
 _turns:        _script
 """

@@ -17,6 +17,7 @@ from torch.nn import ParameterList
 
 from .. import _claim, _command, _process
 from .._follow import parts, readings
+from .._garbage import uncollected
 from .._patch import names, python, pytorch, watched
 from .._proof import finding
 from .._state.torch.table import can_travel, list_parameters
@@ -77,12 +78,13 @@ class _Joiner:
         check_own_memory(parts.list_reached(losses))
         if not _claim.take():
             return False
-        with python.searching_once():
-            self._join(losses)
+        self._join(losses)
         return True
 
     def _join(self, losses: Any) -> None:
-        (_share_passes if _process.is_lockstep() else _share_steps)(losses)
+        share = _share_passes if _process.is_lockstep() else _share_steps
+        with uncollected():  # the search for the optimizers collects
+            share(losses)
         with names.for_training():
             pytorch.wrap_backward(self.backward)
 
@@ -106,11 +108,12 @@ def _share_passes(losses: Any) -> None:
     from .._skip import run
     is_same = run.is_same_pass(losses)
     end_previous()
-    models, optimizers = _find_parts(losses)
-    with _thawed(_list_paused(models, optimizers)):
-        run.start(models, optimizers,
-                  ends_loader=bool(loaders.prepared.list_trained()),
-                  is_same=is_same)
+    with python.searching_once():
+        models, optimizers = _find_parts(losses)
+        with _thawed(_list_paused(models, optimizers)):
+            run.start(models, optimizers,
+                      ends_loader=bool(loaders.prepared.list_trained()),
+                      is_same=is_same)
 
 
 def _list_paused(models: list[Any], optimizers: list[Any]) -> list[Tensor]:

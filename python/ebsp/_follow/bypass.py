@@ -41,7 +41,8 @@ class Bypass:
         self.is_on = False
 
     def count_batch(self, is_alone: bool) -> None:
-        """Compiled code has no wrappers, and would be compiled again."""
+        """The loop takes a mini-batch from its loader. Compiled code keeps the
+        wrappers, which it has traced away, or it would be compiled again."""
         if not is_alone:
             self.end()
             return

@@ -264,9 +264,11 @@ class Calls:
             self.types.update(x.dtype for x in tensors)
 
     def _give_up_call(self) -> None:
-        """A module that makes a backward pass itself is never skipped."""
-        if readings.is_of_loop() and (self._running or not self.is_inside
-                                      and self.bypass.hides_call):
+        """A module that makes a backward pass itself is never skipped. Its
+        later lines count as the script's, which only the wrappers can tell."""
+        if readings.is_of_loop() and (
+                self._running or (not self.is_inside
+                                  and self.bypass.hides_call)):
             self.bypass.end()
         if self._running:
             self._pending.discard(self._running[0])

@@ -52,18 +52,15 @@ _list_heap = _read_heap
 
 @contextlib.contextmanager
 def searching_once() -> Iterator[None]:
-    """A look at the heap takes a tenth of a second, and so does a collection.
-    While the script makes no objects, one of each serves all searches."""
+    """A look at the heap takes a tenth of a second. While the script makes no
+    objects, one look serves all searches, and keeps all objects alive."""
     global _list_heap
-    before, _list_heap = _list_heap, functools.cache(_read_heap)
-    collects = gc.isenabled()
-    gc.disable()
+    _list_heap = cached = functools.cache(_read_heap)
     try:
         yield
     finally:
-        _list_heap = before
-        if collects:
-            gc.enable()
+        _list_heap = _read_heap
+        cached.cache_clear()  # the look has found this cache, too
 
 
 def find_objects(is_wanted: Callable[[type], bool]) -> list[Any]:

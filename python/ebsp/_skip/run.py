@@ -313,7 +313,8 @@ class SkippingRun(TorchRun):
         self.skipping.begin_step(opt)
 
     def _write_place(self) -> Any:
-        if self.group.wants_place:
+        group = self.group
+        if group.wants_place or self.skipping.is_in_window and group.size > 1:
             self.values.send_journal()
         return self.skipping.replay.write_place(self.skipping.batch)
 

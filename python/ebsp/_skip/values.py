@@ -108,8 +108,8 @@ class Values:
 
     def end_batch(self) -> None:
         """If the lead is lost, a member that splits calls has its values,
-        unless the script has lines for the lead alone. Any other member goes
-        back to the beginning of the step, and needs the pages before that."""
+        unless the script has lines for the lead alone. The pages of a window
+        leave before its all-reduce, until which a successor would go back."""
         group, loop = self._group, self._loop
         is_live = self._run.membership.is_live
         self._journal.end_turn(
@@ -122,7 +122,8 @@ class Values:
             group.keep_lead()  # they may have read false losses
 
     def send_journal(self) -> None:
-        """Comes before another worker learns of the lead's place."""
+        """Comes before another worker learns of the lead's place, or passes
+        the turns that the lead has computed."""
         if self._run.membership.is_live and self._group.leads:
             self._journal.send()
 

@@ -81,7 +81,9 @@ class _Kind:
 
     @property
     def is_trusted(self) -> bool:
-        return self.n_agreed >= _TRUSTED and not self.is_distrusted
+        """Only a backward pass reunites members that disagree on this."""
+        return (self.n_agreed >= _TRUSTED and not self.is_distrusted
+                and torch.is_grad_enabled())
 
     def keep_whole(self, plan: Plan) -> None:
         self.veto, self.n_left = plan, 0
@@ -268,11 +270,6 @@ class Calls:
     def _is_evaluating(self) -> bool:
         return not torch.is_grad_enabled() and self.run.stopwatch.is_away()
 
-    @property
-    def _pays(self) -> bool:
-        """Whether the lead wants to go on splitting evaluations."""
-        return self._credit > -_MOST_DEBT
-
     def _count_evaluation(self, whole_seconds: float) -> None:
         """The lead could evaluate without waiting for anybody, and then go on.
         So the splits must make up for all that slower members do between them.
@@ -381,12 +378,11 @@ class Calls:
 
     def _keep_plan(self, kind: _Kind, tensors: list[Tensor],
                    form: int) -> _Agreed | None:
-        """A lead that has news calls this split off, so that the others listen
-        for its plan the next time."""
+        """A lead that needs a test sooner calls this split off, so that the
+        others listen for its plan the next time."""
         kind.n_kept -= 1
-        task, self._began = self._make_task(kind, tensors, form), monotonic()
-        has_news = kind.n_left < 0 or self._is_evaluating() and not self._pays
-        if self._group.leads and has_news and task.is_divided:
+        task = self._make_task(kind, tensors, form)
+        if self._group.leads and kind.n_left < 0 and task.is_divided:
             self.channel.exchange(Stage.OUTPUTS, task.number, "")
             return None
         return _Agreed(task)
@@ -402,7 +398,7 @@ class Calls:
             number, _, parts = self._make_task(kind, tensors, form)
             own["order"] = [kind.plan, kind.n_left, number, {
                 rank: [x.start, x.stop] for rank, x in parts.items()}]
-            own["pays"] = self._pays
+            own["pays"] = self._credit > -_MOST_DEBT
         self._began = monotonic()
         told = self.channel.exchange(Stage.INPUTS, kind.code, own)
         of_lead = told.get(group.lead, {})

@@ -11,7 +11,6 @@ from __future__ import annotations
 import ast
 import builtins
 import functools
-import gc
 import os
 import sys
 import traceback
@@ -19,6 +18,7 @@ from types import FrameType
 from typing import NamedTuple, Sequence
 
 from ..._error import PACKAGE
+from ..._garbage import uncollected
 from ..._script import get_module, is_installed_file, list_nodes
 
 # For each frame from the outermost one: its file, its function and its line.
@@ -52,15 +52,9 @@ def _get_end(node: ast.AST) -> int:
 
 @functools.lru_cache(maxsize=16)
 def _list_statements(file: str) -> list[ast.stmt | ast.Module]:
-    """The many new objects would start collections over the whole heap."""
-    collects = gc.isenabled()
-    gc.disable()
-    try:
+    with uncollected():
         return [x for x in list_nodes(file)
                 if isinstance(x, (ast.stmt, ast.Module))]
-    finally:
-        if collects:
-            gc.enable()
 
 
 def _list_own(node: ast.AST) -> list[ast.AST]:
