@@ -53,7 +53,8 @@ bench_sockets_LDADD = $(LIBEBSP)
 EXTRA_DIST += bench/README.md bench/internals.md bench/layers.md \
 	bench/jobs bench/results \
 	bench/run bench/tables bench/pages.py bench/script.bash bench/script.py \
-	bench/advice.py bench/choice.py bench/device.py \
+	bench/advice.py bench/choice.py bench/device.py bench/cards.py \
+	bench/pytorch/card_bound.py bench/pytorch/card_loop.py \
 	bench/ddp.py bench/growth.py bench/language.py bench/layers.py \
 	bench/memory_scripts.py bench/pytorch/wide.py \
 	bench/memory.py bench/own.py bench/own_data.py bench/replay.py \

@@ -102,7 +102,7 @@ seen() {
     blobs_job j.json
     local all
     all=$(masks "$$")
-    [ "$(seen env)" -eq "$(nproc)" ]
+    [ "$(seen env)" -eq "$(env -u OMP_NUM_THREADS nproc)" ]
     [ "$(seen taskset -c "${all##*[-,]}")" -eq 1 ]
 }
 

@@ -17,8 +17,8 @@ check_types() {
 mapfile -t sources < <(files {python,examples,packaging,experiments}/'*.py' \
     tests/{python,pytest,torch/tools,standin,generator,programs}/'*.py' \
     tests/tools/startup.py setup.py \
-    bench/{choice,device,language,layers,own,pages,'pytorch/*','race*',script}.py \
-    bench/tables experiments/{reproduce,run})
+    bench/{cards,choice,device,language,layers,own,pages,'pytorch/*','race*'}.py \
+    bench/script.py bench/tables experiments/{reproduce,run})
 verdict "flake8 finds nothing" "$(findings "$python" 64 check_style "${sources[@]}")"
 
 # Types cross files, so all are checked again if one has changed.
