@@ -229,7 +229,8 @@ may_be_alone(const struct balance *b, const struct worker *w, int is_lead_free)
             has_flag(w, EBSP_SHARE_LEADS | EBSP_SHARE_MAY_LEAD));
 }
 
-/* Only the fastest of all workers is worth a trial. */
+/* Only the fastest of all workers is worth a trial.  One that is about as fast
+ * goes before it if that has been alone, and has beaten the best it may do. */
 static struct choice
 leave_fastest_alone(struct balance *b, int is_lead_free)
 {
@@ -247,6 +248,12 @@ leave_fastest_alone(struct balance *b, int is_lead_free)
         return no_choice;
     c = leave_alone(b, best);
     c.may_try = !is_faster(1, rest_get_slowness(b, best));
+    EACH_TAKING_PART (w, b)
+        if (w->lockstep.busy.n > 0 && cost_is_known(&w->lockstep.alone) &&
+            may_be_alone(b, w, is_lead_free) &&
+            rest_get_slowness(b, w) < TOO_SLOW &&
+            get_time_alone(b, w) < c.least_ns)
+            c = leave_alone(b, w);
     return c;
 }
 

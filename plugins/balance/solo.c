@@ -21,8 +21,6 @@
 #define LONGEST_PAUSE  128 /* rounds */
 #define WINS           3
 #define CLEAR_WIN      1.25 /* a solo that is so much faster counts twice */
-/* The time of such a lead alone is no standard for the run. */
-#define TOO_SLOW 1.25
 
 static int
 is_asked(const struct worker *w)

@@ -228,6 +228,9 @@ loses() {
     verdict='no difference found$'
     resumes counted
     grep "split calls had about" log
+    # The first mini-batch shows the policy that the lead has room for a whole one.
+    sed -n '/"resumed":1/,$p' run/events.jsonl |
+        jq_true -s 'map(select(.event == "push" and .leads)) | first | .samples == .total'
 }
 
 # bats test_tags=extra

@@ -658,6 +658,20 @@ rests_wait_for_the_program(const char *spec)
     ok(count_steps_to_rest(spec, 0, 100) < 8, "and not without a trial");
 }
 
+static void
+a_known_time_alone_counts(void)
+{
+    struct world s = {.device = {{.each = 0.3, .copying = 40}}, .sum = 20};
+
+    begin(&s, "balance");
+    play(&s, 6);
+    s.device[s.n++] = (struct device){.each = 0.3, .copying = 33};
+    play(&s, 20);
+    ok(s.n_rests == 1 && s.seat[0].is_member,
+       "a newcomer soon rests, also if its share takes a little less time");
+    end(&s);
+}
+
 int
 main(void)
 {
@@ -690,5 +704,6 @@ main(void)
     only_the_useless_rest();
     rests_wait_for_the_program("balance");
     rests_wait_for_the_program("auto");
+    a_known_time_alone_counts();
     return done();
 }

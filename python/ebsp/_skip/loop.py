@@ -175,7 +175,9 @@ class Loop(loop.Loop):
         self._passes.stopwatch.come_back()
         self.n_live += is_live
         self.splits = is_live and self.wants_split()
-        self.split.begin_batch(self.batch, self.splits)
+        # The policy gives whole mini-batches only to a lead that has had one.
+        is_first = self.n_live == 1 and self._group.leads
+        self.split.begin_batch(self.batch, self.splits and not is_first)
         self.calls.notes_losses = not self.splits
         if self.splits:
             self._origin = self.batch + 1
