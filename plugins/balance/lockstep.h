@@ -38,12 +38,12 @@
 
 /* Equal workers never show how their time depends on the size.  If one alone
  * may save this part of a step, finding out may cost that part of the run. */
-#define SLACK 0.1
+#define SLACK     0.1
+#define CURIOSITY 0.01
 
 /* What a worker needs alone is no standard for the run if its shares take so
  * many times as long as those of the fastest. */
-#define TOO_SLOW  1.25
-#define CURIOSITY 0.01
+#define TOO_SLOW 1.25
 
 struct balance;
 struct worker;

@@ -229,8 +229,8 @@ may_be_alone(const struct balance *b, const struct worker *w, int is_lead_free)
             has_flag(w, EBSP_SHARE_LEADS | EBSP_SHARE_MAY_LEAD));
 }
 
-/* Only the fastest of all workers is worth a trial.  One that is about as fast
- * goes before it if that has been alone, and has beaten the best it may do. */
+/* Only the fastest of all workers is worth a trial.  A worker that is about as
+ * fast is preferred if its measured time alone beats the hope for that one. */
 static struct choice
 leave_fastest_alone(struct balance *b, int is_lead_free)
 {

@@ -217,6 +217,7 @@ def start(model: Module | Sequence[Module],
     fabric.adapt(run)
     # The imports have left a full collection due, unless one has just been
     # made. Each worker would make it in another step, while the others wait.
+    # An unchanged loop has made one, and joins with the collector paused.
     if (client.memory.workers > 1 and gc.isenabled() and gc.get_count()[2] > 1
             and not _process.has_left_training()):
         gc.collect()
