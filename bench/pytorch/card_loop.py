@@ -47,7 +47,8 @@ def load() -> Iterator[tuple[int, Tensor, Tensor]]:
         if (i + 1) % (PASSES * STEPS // 2) == 0:
             torch.cuda.synchronize()
             marks.append(time.perf_counter())
-    print("step", 2e3 * (marks[1] - marks[0]) / STEPS, flush=True)
+    # One write, because both processes of card_bound.py come here at once.
+    sys.stdout.write(f"step {2e3 * (marks[1] - marks[0]) / STEPS}\n")
 
 
 def main() -> None:
