@@ -207,13 +207,17 @@ loses() {
     loses 2 1 first-backward
 }
 
+@test "and of one that is lost before it" {
+    loses 2 1 loss
+}
+
 @test "the successor of a lost lead makes the backward pass" {
     loses 2 0 first-backward
 }
 
 # bats test_tags=extra
 @test "a worker may be lost anywhere in a step" {
-    loses 2 1 first-forward loss second-backward
+    loses 2 1 first-forward second-backward
     loses 2 0 second-forward loss second-backward
 }
 

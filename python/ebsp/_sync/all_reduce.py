@@ -106,9 +106,11 @@ class AllReduce:
             self._group.catch_up()
 
     def _collect(self, call: dict[str, Any]) -> Result:
+        """A member that has become the only one during its pass has pushed its
+        gradients, and needs the run's sum."""
         group, cuts = self._group, self._passes.new
         before, self._called_at = self._called_at, monotonic()
-        if (self._called_at - before < _LONG_STEP
+        if (self._called_at - before < _LONG_STEP and 1 not in call["present"]
                 and not call["flags"] & (_abi.COLLECT_TRIAL
                                          | _abi.COLLECT_MOVES)
                 and group.may_answer_itself()):
