@@ -332,6 +332,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_skip/roll_call.py \
 	python/ebsp/_skip/run.py \
 	python/ebsp/_skip/samples.py \
+	python/ebsp/_skip/succession.py \
 	python/ebsp/_skip/values.py \
 	python/ebsp/_split/__init__.py \
 	python/ebsp/_split/account.py \

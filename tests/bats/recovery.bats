@@ -205,18 +205,38 @@ END
     ends_as_alone
 }
 
-@test "the successor of a lead does not go on with the losses that it has skipped" {
-    verdict="no difference found, apart from what the script has added up in tensors"
-    begin_at 14 accumulating
-    kill -KILL "$(pid_of 0)"
+# loses_lead 'PLACE WORD...': see succeeding.py.
+loses_lead() {
+    loops=succeeding.py begin_at 2 "$1" --on-worker-loss drop
     release
     ends_as_alone
-    prints_as_alone
 }
 
-@test "nor with those of a step whose all-reduce the lead has just completed" {
+@test "the successor of a lead neither keeps nor saves the losses that it has skipped" {
     verdict="no difference found, apart from what the script has added up in tensors"
-    begin_at 2 'accumulating fatal' --on-worker-loss drop
+    loses_lead pass
+    run ! grep 'the run goes back' log
+}
+
+@test "the run goes back to a checkpoint for the files that its lost lead has not saved" {
+    loses_lead end
+}
+
+# bats test_tags=extra
+@test "the successor makes a step again whose all-reduce the lead has completed" {
+    verdict="no difference found"
+    loses_lead step
+}
+
+# bats test_tags=extra
+@test "the run does not take the best weights that a successor has chosen by false losses" {
+    loses_lead 'pass copying'
+}
+
+# bats test_tags=extra
+@test "a script with an early stop and moving averages outlives its lead" {
+    begin_at 14 accumulating
+    kill -KILL "$(pid_of 0)"
     release
     ends_as_alone
     prints_as_alone
@@ -251,16 +271,13 @@ END
 }
 
 # bats test_tags=extra
-@test "a successor that has left out the lines of the main process starts again" {
+@test "the best weights that only the main process has kept outlive it" {
+    verdict='\(as the script alone\|no difference found\)$'
     loops=recovering_prepared.py begin_at 26 plain
     kill -KILL "$(pid_of 0)"
     release
-    finish "$run"
-    cat log
+    ends_as_alone
     prints_as_alone
-    # Only the lost lead had the tensors of its best score and weights.
-    grep 'not checked, .*has not got its variable "kept" back' log
-    paste alone/best-2 out/best-2* | awk 'NF != 2 || ($1 - $2) ^ 2 > 1e-10 { exit 1 }'
 }
 
 # bats test_tags=extra

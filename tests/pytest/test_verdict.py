@@ -51,8 +51,8 @@ def test_unequal_rates_need_an_explanation(group, own, lead, scene, reports):
     if "lead's part" in scene:
         notes.expect_lead_part()
     for replica.rates, told in ([1.0], [1.0]), ([own], [lead]):
-        note = json.dumps([told, {}, None, None, [], None, None]).encode()
-        notes.read(SimpleNamespace(notes={0: note}))
+        note = json.dumps([told, {}, None, None, False, [], None, None])
+        notes.read(SimpleNamespace(notes={0: note.encode()}))
     assert replica.rates == [lead]
     assert list_reports(group) == reports
 

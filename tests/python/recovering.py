@@ -14,12 +14,10 @@ weights and its best file. All that ends up in FOLDER. The words are:
     cached        it draws random numbers while it fills a cache
     shifted       then it draws a number that changes its mini-batches
     patient       it does not stop early
-    fatal         worker 0 is killed after the last step of its fifth epoch
 """
 import copy
 import os
 import random
-import signal
 import sys
 import tempfile
 from dataclasses import dataclass
@@ -35,7 +33,6 @@ from torch.utils.data import DataLoader, Dataset, default_collate
 
 FOLDER, WORDS = Path(sys.argv[1]), sys.argv[2:]
 IS_AUGMENTED = "crops" in WORDS or "mixup" in WORDS
-RANK = os.getenv("EBSP_" + "RANK")  # ebsp does not see this question
 random.seed(0)
 torch.manual_seed(0)
 X = torch.randn(64, 4)
@@ -174,8 +171,6 @@ def main(accelerator=None):
                 average.update_parameters(model)
             for own, parameter in zip(shadow, model.parameters()):
                 own.data.lerp_(parameter.data, 0.1)
-        if "fatal" in WORDS and (epoch, RANK) == (4, "0"):
-            os.kill(os.getpid(), signal.SIGKILL)
         loss, accuracy = validate(model, held_out)
         plateau.step(accuracy)
         history += total, float(loss), accuracy

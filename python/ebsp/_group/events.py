@@ -92,6 +92,11 @@ class Listener:
         already. It computes nothing in these, so its model does not fit them.
         """
 
+    def on_false_successor(self) -> None:
+        """This worker is about to take the lead, with false variables, and
+        will start again. The lost lead has saved the files of the last step.
+        """
+
     # ---- outside of the steps ----
 
     def on_lead_part(self, is_run: bool) -> None:

@@ -207,6 +207,12 @@ class Variables:
             files.append((*place, temporary.read(file) if room >= 0 else None))
         return {**found, "tensors": tensors, "files": files, "spared": spared}
 
+    def has_copies(self) -> bool:
+        """Whether the training has changed a copy of the model, or a temporary
+        file, which may be one."""
+        found = self._find_changed(Paths())
+        return self.has_model(found) or bool(found["files"])
+
     def has_model(self, saved: dict[str, Any]) -> bool:
         return any(self._is_model(x) for _, x in saved["tensors"])
 

@@ -29,7 +29,7 @@ def read_progress(note: memoryview) -> Progress:
 
 def read_place(note: bytes) -> Any:
     """See FastForward.write_place."""
-    return _parse(note)[5]
+    return _parse(note)[6]
 
 
 def read_metrics(result: Result) -> dict[int, Any]:
@@ -50,6 +50,7 @@ class Metadata:
         self._kept, self._may_differ = kept, may_differ
         self._write_place = write_place
         self._has_lead_part = False
+        self.lead_has_copies = False  # of the model; see _skip/succession.py
         self._rates: list[Any] = []  # after the last all-reduce
         self._held: list[Any] = []
 
@@ -71,7 +72,7 @@ class Metadata:
             return []
         progress = self._epochs.describe(max(self._replica.steps))
         rates = (self._held or self._replica.get_rates()) if leads else None
-        note = [rates, progress.save(), metrics, scale,
+        note = [rates, progress.save(), metrics, scale, self.lead_has_copies,
                 digests if leads else [],
                 self._write_place() if leads else None,
                 self._kept.write() if leads else None]
@@ -137,7 +138,7 @@ class Metadata:
         rates."""
         if not note:
             return None
-        rates, *_, digests, _place, numbers = note
+        rates, *_, self.lead_has_copies, digests, _place, numbers = note
         self._group.digests.read(digests)
         if numbers:
             self._kept.read(numbers)

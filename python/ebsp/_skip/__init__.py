@@ -16,6 +16,7 @@ _follow/ describes. Otherwise _split/ divides the calls of a pass.
     replay.py      brings a new, late or resumed worker to the step of the run
     reloading.py   gives the processes of a resumed loader their random numbers
     values.py      keeps the variables of the lead's script true
+    succession.py  where the run goes on when its lead is lost
     last_lines.py  keeps what the script has when it leaves its loop
     averages.py    loads the moving averages of an older checkpoint
 """

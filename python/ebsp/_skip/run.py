@@ -65,7 +65,7 @@ class Joined(Listener):
 
     def on_lead_part(self, is_run: bool) -> None:
         self._run.skipping.has_lead_part = True
-        self._run.values.note_lead_part(is_run)
+        self._run.values.succession.note_lead_part(is_run)
 
     def on_replay(self, is_on: bool) -> None:
         self._run.values.note_replay(is_on)
@@ -166,7 +166,7 @@ class SkippingRun(TorchRun):
             self._stop(is_in_loader)
         if self.passes.is_between_steps():
             self._step_start = self.describe_place()
-            if self.membership.is_live and self.values.has_misled_lead():
+            if self._needs_replay():
                 self._start_again()
         self.values.begin_batch()
 
@@ -240,17 +240,27 @@ class SkippingRun(TorchRun):
         raise SystemExit(0)
 
     def _lose_samples(self, n: int) -> None:
-        """All members have skipped what a lost one had to compute. A script
-        cannot go back, so they start again from the beginning of the step.
-        The running statistics keep what its passes have added to them."""
-        if (self._step_start.get("steps") == self.skipping.replay.steps
-                and self.group.can_go_back):
-            if self._replica.has_statistics():
-                self.group.note_other_statistics()
-            self.values.is_within_step = True
-            self._start_again()
+        """All members have skipped what a lost one had to compute."""
+        if self._can_repeat_step():
+            self._repeat_step()
         self.group.cutter.count_dropped(n)
         self.group.count_affected()
+
+    def _needs_replay(self) -> bool:
+        return (self.membership.is_live
+                and self.values.succession.needs_replay())
+
+    def _can_repeat_step(self) -> bool:
+        return (self._step_start.get("steps") == self.skipping.replay.steps
+                and self.group.can_go_back)
+
+    def _repeat_step(self) -> NoReturn:
+        """A script cannot go back, so all start again from the beginning of
+        the step. The running statistics keep what its passes have added."""
+        if self._replica.has_statistics():
+            self.group.note_other_statistics()
+        self.values.is_within_step = True
+        self._start_again()
 
     def _may_go_back(self) -> bool:
         return (self.skipping.has_shared_window and not self.local.is_on
@@ -262,7 +272,8 @@ class SkippingRun(TorchRun):
 
     def _close(self) -> None:
         self._is_closing = True
-        self.values.end()
+        self.values.end_batch()
+        self.values.succession.end()
         self.skipping.close_window()
         self.skipping.replay.check_end()
         self.skipping.split.account.report(self.skipping.n_live)
@@ -296,7 +307,7 @@ class SkippingRun(TorchRun):
         """A lead repeats its own parts, too, if it has their numbers."""
         if (self.group.leads and self.skipping.replay.is_on
                 and "variables" in (self.membership.state or ())):
-            self.values.note_lead_part(is_run=True)
+            self.values.succession.note_lead_part(is_run=True)
             return True
         return super().evaluates()
 
@@ -311,10 +322,12 @@ class SkippingRun(TorchRun):
 
     def _begin_step(self, opt: Optimizer) -> None:
         self.skipping.begin_step(opt)
+        if (self.skipping.is_in_window and self._can_repeat_step()
+                and self._needs_replay()):
+            self._repeat_step()
 
     def _write_place(self) -> Any:
-        group = self.group
-        if group.wants_place or self.skipping.is_in_window and group.size > 1:
+        if self.group.wants_place:
             self.values.send_journal()
         return self.skipping.replay.write_place(self.skipping.batch)
 

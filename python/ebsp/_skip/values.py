@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Keeps the variables of the lead's script true: by the journal in a replay,
-by a state at its end, and by never letting a misled script lead."""
+and by a state at its end."""
 from __future__ import annotations
 
 import contextlib
@@ -28,6 +28,7 @@ from .._state.torch.table import fingerprint
 from . import averages
 from .last_lines import Left
 from .loop import Loop
+from .succession import Succession
 
 _COMPARED_LOADS = 2
 _MOST_LOOKS = 4  # steps may have a single mini-batch from now on
@@ -55,9 +56,7 @@ class Values:
         self._lacks: list[Lack] = []
         self._left: Left | None = None
         self._has_later_model = False  # than that of the script's place
-        self._has_lead_part = self._has_missed_lead_part = False
-        self._have_others_skipped = self._has_followed = False
-        self._lead = -1  # at the last boundary between two steps
+        self.succession = Succession(run, loop, journal, self._has_copies)
         run.group.call_on_taking_lead(self._judge_lead)
 
     def watch(self) -> None:
@@ -75,17 +74,9 @@ class Values:
                 left := self._journal.find_left("goal")):
             replay.aim_at(*left)
 
-    @property
-    def _has_skipped(self) -> bool:
-        """Whether the script has got false values while another one led."""
-        return self._has_followed and self._loop.has_made_up_values
-
-    @property
-    def _is_misled(self) -> bool:
-        return self._has_skipped and self._journal.has_reads
-
     def are_false(self) -> bool:
-        return bool(self._has_missed or self._lacks or self._is_misled)
+        return bool(self._has_missed or self._lacks
+                    or self.succession.is_misled)
 
     # ---- the journal ----
 
@@ -108,22 +99,17 @@ class Values:
 
     def end_batch(self) -> None:
         """If the lead is lost, a member that splits calls has its values,
-        unless the script has lines for the lead alone. The pages of a window
-        leave before its all-reduce, until which a successor would go back."""
+        unless the script has lines for the lead alone. Any other member goes
+        back to the beginning of the step."""
         group, loop = self._group, self._loop
-        is_live = self._run.membership.is_live
         self._journal.end_turn(
-            is_live, group.leads, may_wait=group.size == 1 or loop.is_in_window
-            or loop.splits and not self._has_lead_part)
-        self._has_followed |= is_live and not group.leads
-        self._have_others_skipped |= (is_live and group.size > 1
-                                      and loop.may_skip())
-        if self._have_others_skipped and self._journal.has_reads:
-            group.keep_lead()  # they may have read false losses
+            self._run.membership.is_live, group.leads,
+            may_wait=group.size == 1 or loop.is_in_window
+            or loop.splits and not self.succession.has_lead_part)
+        self.succession.end_batch()
 
     def send_journal(self) -> None:
-        """Comes before another worker learns of the lead's place, or passes
-        the turns that the lead has computed."""
+        """Comes before another worker learns of the lead's place."""
         if self._run.membership.is_live and self._group.leads:
             self._journal.send()
 
@@ -182,10 +168,9 @@ class Values:
 
     # ---- states ----
 
-    def note_lead_part(self, is_run: bool) -> None:
-        """The script may change its variables there."""
-        self._has_lead_part = True
-        self._has_missed_lead_part |= not is_run
+    def _has_copies(self) -> bool:
+        with self._loop.calls.uses.flows.hidden():
+            return self._variables.has_copies()
 
     def note_last_lines(self) -> None:
         """The script must not fail because the copies find no room."""
@@ -209,9 +194,9 @@ class Values:
                                         or self._journal.is_in_turn))
         if saved["spared"]:
             group.judge(_abi.REPORT_SAME, _SUMS)
-        if self._has_lead_part and self._variables.has_model(saved):
+        if self.succession.has_lead_part and self._variables.has_model(saved):
             group.keep_lead()
-            if self._has_missed_lead_part:
+            if self.succession.has_missed_lead_part:
                 group.judge(_abi.REPORT_UNCHECKED, "a moving average may lack "
                             "the updates of the lost lead worker",
                             can_check=False)
@@ -240,7 +225,7 @@ class Values:
             self._lacks = [Lack("", False)]
         self._has_later_model = MODEL in (state.get("changed") or ()) and not (
             fits or left and left["values"])
-        self._lead = self._group.lead
+        self.succession.note_state()
         if self._group.leads:
             self._judge_lead()
 
@@ -253,27 +238,6 @@ class Values:
         if any(self._group.gather("the values of newcomers",
                                   is_false).values()):
             self._group.keep_lead()
-
-    def has_misled_lead(self) -> bool:
-        """All members ask this between two steps. Starting such a script again
-        gives it the values of the lead that it succeeds."""
-        group = self._group
-        before, self._lead = self._lead, group.lead
-        if before in (-1, group.lead) or self._run.local.is_on:
-            return False
-        is_misled = self._is_misled or (self._has_missed_lead_part
-                                        and group.has_lost_lead)
-        return group.can_go_back and bool(
-            group.from_lead("a new lead", lambda: is_misled))
-
-    def end(self) -> None:
-        """A lead could not start again if it has taken over after the last
-        step, in local steps, or in a run that cannot go back."""
-        self.end_batch()
-        if self._group.leads and self._is_misled:
-            self._group.judge(_abi.REPORT_UNCHECKED, "the new lead's script "
-                              "has read the losses of passes that it has "
-                              "skipped", can_check=False)
 
     def _judge_lead(self) -> None:
         group = self._group
@@ -297,5 +261,5 @@ class Values:
             group.judge(_abi.REPORT_SAME,
                         f'the script\'s variable "{lack.variable}"'
                         if lack.variable else "the script's own tensors")
-        if self._has_skipped:
+        if self.succession.has_skipped:
             group.judge(_abi.REPORT_SAME, _SUMS)

@@ -135,6 +135,9 @@ class Results(Listener, Drafting, Rule):
 
     # ---- a new lead ----
 
+    def on_false_successor(self) -> None:
+        self._fresh.clear()
+
     def _list_unsaved(self) -> list[str]:
         """The drafts that the user may lack: those of this step, and all if
         the lost lead's files are out of reach."""

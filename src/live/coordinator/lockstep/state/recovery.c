@@ -192,7 +192,7 @@ go_back_to_checkpoint(struct coordinator *co, const char *path,
                       uint64_t samples)
 {
     uint64_t lost = lockstep_go_back(co, samples);
-    char cause[128] = "all workers were lost", time[32];
+    char cause[128] = "all workers were lost or had to start again", time[32];
     const char *start = "its start; --checkpoint-minutes or --checkpoint-every "
                         "saves more often";
 

@@ -1,0 +1,109 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Keeps a script with false variables from going on in place of the lead.
+
+A member's script may have read the losses of passes that it has skipped, or
+left out lines that only the lead runs. If it succeeds a lost lead, it gives
+its state and starts again, and the replay makes its variables true.
+
+A replay cannot mend copies of the model, nor save the files that the lost lead
+has not come to. In these cases the run goes back to its last checkpoint.
+"""
+from __future__ import annotations
+
+from time import monotonic
+from typing import Callable
+
+from .. import _abi
+from .._journal.journal import Journal
+from .._lockstep.torch.run import TorchRun
+from .loop import Loop
+
+_PAUSE = 200  # between two looks for copies, in lengths of a look
+
+
+class Succession:
+    def __init__(self, run: TorchRun, loop: Loop, journal: Journal,
+                 has_copies: Callable[[], bool]) -> None:
+        """`has_copies` looks for copies of the model in the variables."""
+        self._run, self._group, self._loop = run, run.group, loop
+        self._journal, self._has_copies = journal, has_copies
+        self.has_lead_part = self.has_missed_lead_part = False
+        self._have_others_skipped = self._has_followed = False
+        self._lead = -1  # when `needs_replay` has last been asked
+        self._looks_at = 0.0
+        run.group.call_on_taking_lead(self._take_lead)
+
+    @property
+    def has_skipped(self) -> bool:
+        """Whether the script has got false values while another one led."""
+        return self._has_followed and self._loop.has_made_up_values
+
+    @property
+    def is_misled(self) -> bool:
+        return self.has_skipped and self._journal.has_reads
+
+    # ---- while the lead is there ----
+
+    def note_lead_part(self, is_run: bool) -> None:
+        """The script may change its variables there."""
+        self.has_lead_part = True
+        self.has_missed_lead_part |= not is_run
+
+    def note_state(self) -> None:
+        """This worker has loaded one."""
+        self._lead = self._group.lead
+
+    def end_batch(self) -> None:
+        group, loop = self._group, self._loop
+        if self._run.membership.is_live and group.size > 1:
+            self._has_followed |= not group.leads
+            self._have_others_skipped |= loop.may_skip()
+            if group.leads and loop.has_lead_part:
+                self._look_for_copies()
+        if self._have_others_skipped and self._journal.has_reads:
+            group.keep_lead()  # they may have read false losses
+
+    def _look_for_copies(self) -> None:
+        """The others cannot see what the script keeps in the lead alone."""
+        metadata, began = self._run.metadata, monotonic()
+        if began >= self._looks_at and not metadata.lead_has_copies:
+            metadata.lead_has_copies = self._has_copies()
+            self._looks_at = began + _PAUSE * (monotonic() - began)
+
+    # ---- after its loss ----
+
+    def _take_lead(self) -> None:
+        """Comes before any file of this worker replaces one of the lead."""
+        run, group = self._run, self._group
+        if not (group.has_lost_lead and group.can_go_back
+                and run.membership.is_live and not run.local.is_on):
+            return
+        if self.is_misled and self._loop.roll_call.awaits_lead:
+            group.start_again("the lead was lost between two steps, and this "
+                              "worker's script lacks its losses")
+        if (self.has_missed_lead_part and run.metadata.lead_has_copies
+                or self.is_misled and self._has_copies()):
+            group.start_again("only the lost lead had the right copies of the "
+                              "model for this worker's script")
+        for listener in run.listeners if self.is_misled else ():
+            listener.on_false_successor()
+
+    def needs_replay(self) -> bool:
+        """Whether a new lead has to start again. All members ask this at the
+        same places."""
+        group = self._group
+        before, self._lead = self._lead, group.lead
+        if before in (-1, group.lead) or self._run.local.is_on:
+            return False
+        is_false = self.is_misled or (self.has_missed_lead_part
+                                      and group.has_lost_lead)
+        return group.can_go_back and bool(
+            group.from_lead("a new lead", lambda: is_false))
+
+    def end(self) -> None:
+        """A lead could not start again if it has taken over in local steps, or
+        in a run that cannot go back."""
+        if self._group.leads and self.is_misled:
+            self._group.judge(_abi.REPORT_UNCHECKED, "the new lead's script "
+                              "has read the losses of passes that it has "
+                              "skipped", can_check=False)
