@@ -2,7 +2,6 @@
 """The state of a PyTorch script, for newcomers and checkpoints."""
 from __future__ import annotations
 
-import ctypes
 import warnings
 from time import monotonic
 from typing import Any, Iterator, Mapping, Sequence
@@ -26,6 +25,7 @@ from .. import keeping
 from ..replica import COMPILED
 from ..values import Gap
 from . import dense, settings
+from .checksums import checksum
 from .constants import Constants
 from .kinds import Kinds
 from .objects import States
@@ -207,9 +207,7 @@ class Replica:
                 own[i].copy_(given)
 
     def digest_values(self) -> int:
-        return digest(ctypes.string_at(x.data_ptr(), 4 * len(x))
-                      for tensor in _progress.counting(self.list_values())
-                      for x in map(Tensor.contiguous, _cut_floats(tensor)))
+        return digest(map(checksum, _progress.counting(self.list_values())))
 
     def find_difference(self, values: Mapping[int, Any],
                         tolerance: float) -> str | None:

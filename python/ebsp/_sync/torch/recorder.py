@@ -16,7 +16,7 @@ from ..._state.torch.tensors import as_list
 from . import nodes
 
 _WIDTH = 251  # of a projection; a prime, so that no matrix has such rows
-_N_PIECES, _LEAST_PIECE = 32, 1 << 14  # in which a tensor is projected
+_N_PIECES, _LEAST_PIECE = 32, 1 << 19  # in which a tensor is projected
 
 
 @functools.lru_cache(maxsize=256)
