@@ -198,6 +198,13 @@ class Steps:
             return 1.0
         return 1 - sum(cut.measure_left(ranks) for cut in cuts) / len(cuts)
 
+    def is_solo(self, own: Pass) -> bool:
+        """Whether the policy has given this member all samples, to learn its
+        time alone. No part of the all-reduce may then hide in that time."""
+        cut = own.cut
+        return bool(cut and cut.count == cut.size and not cut.is_whole
+                    and not self._passes.is_in_window)
+
     def keeps_gradients(self) -> bool:
         """Whether `keep_gradients` takes the place of `all_reduce`."""
         return self._local.is_on or self._group.size == 1

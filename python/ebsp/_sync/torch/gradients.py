@@ -7,6 +7,7 @@ travels, and afterwards `grad` is what it would be alone.
 """
 from __future__ import annotations
 
+from contextlib import nullcontext
 from functools import lru_cache, partial
 from itertools import compress
 from operator import attrgetter
@@ -114,7 +115,10 @@ class Gradients:
         self._buckets.forget_pass()
         self._set_aside(coming, keeps)
         earlier = self._prepare(coming)
-        if coming.is_last and not keeps and coming.scale > 0:
+        if keeps:
+            self._buckets.remove_hooks()
+        elif coming.is_last and coming.scale > 0 and (
+                self._aside or not self._steps.is_solo(coming)):
             self._buckets.begin_pass(self._steps.foresee_weights(
                 coming, self._scalers.last_divisor), self._aside)
         self._running = coming
@@ -283,7 +287,10 @@ class Gradients:
 
     def _reduce(self) -> None:
         dense = self._find_dense()
-        with torch.no_grad():
+        if is_solo := self._steps.is_solo(self._counted):
+            self.wait_for_device()
+        with torch.no_grad(), (self._steps.reducing() if is_solo
+                               else nullcontext()):
             present, flags = self._send(dense)
         scale = self._counted.scale / self._scalers.get_divisor()
         # Until here the device has mostly computed, as it would alone.

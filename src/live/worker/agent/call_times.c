@@ -123,14 +123,20 @@ call_times_get_size(const struct msg_collect *m, const struct job *j)
 }
 
 /* A policy infers from the time of computing how fast a worker is alone, so
- * the work for calls within passes counts as waiting. */
+ * the work for calls within passes counts as waiting.  So does the work for the
+ * all-reduce in a step in which the worker has had all samples. */
 static void
 count_meetings(struct call_times *t, struct msg_collect *m)
 {
     double slowness = m->slowness ? m->slowness / 1000.0 : 1;
-    int64_t ns = (int64_t)fmin((double)t->meeting_ns * slowness,
-                               (double)m->times.compute_ns);
+    int64_t ns;
 
+    if (m->total > 0 && m->samples == m->batches * m->total) {
+        t->meeting_ns += m->exchange_ns;
+        m->exchange_ns = 0;
+    }
+    ns = (int64_t)fmin((double)t->meeting_ns * slowness,
+                       (double)m->times.compute_ns);
     m->times.compute_ns -= ns;
     m->times.wait_ns += ns;
     t->meeting_ns = 0;
