@@ -459,7 +459,7 @@ struct ebsp_collective {
     uint64_t n_parts;
     /* Since 1.5.  STEP: the time since the last one that the program has spent
      * on filling the push and reading sums, which it would save alone.
-     * STATE: the time that it has taken to fill the push and the note. */
+     * STATE: its time for the push and the note.  ENTER: for joining so far. */
     int64_t exchange_ns;
 };
 

@@ -8,6 +8,7 @@ import operator
 import os
 import sys
 import threading
+import time
 from typing import (Any, ContextManager, Iterable, Sequence, SupportsFloat,
                     TypeVar)
 
@@ -28,6 +29,7 @@ _is_in_trainer = _has_had_trainer = False
 _is_in_followed_trainer = False  # which has joined like a plain loop
 _is_in_tuner = False  # which each worker runs alone
 _has_told_rank = False
+_join_ns = 0  # see begin_join
 _n_trainings = 0  # that this process has joined
 _has_only_journals = True  # of the trainings that have ended
 
@@ -38,6 +40,17 @@ def is_alone() -> bool:
 
 def get_rank() -> int:
     return 0 if is_alone() else int(os.environ["EBSP_RANK"])
+
+
+def begin_join() -> None:
+    """From now on the script waits for ebsp. Only the first call counts."""
+    global _join_ns
+    _join_ns = _join_ns or time.monotonic_ns()
+
+
+def time_join() -> int:
+    """The nanoseconds since then, or 0."""
+    return _join_ns and time.monotonic_ns() - _join_ns
 
 
 def has_told_rank() -> bool:

@@ -120,3 +120,18 @@ END
     passes 2 "sleeping.py 8" -p balance:leave_out=0 --net 1:rate=8mbit
     json_true run/summary.json '.gain | .exchange > 0.4 and .waiting < 0.1'
 }
+
+@test "the time of the join counts against the gain" {
+    cat >joining.py <<'END'
+import time, numpy, ebsp, ebsp._process
+ebsp._process.begin_join()
+time.sleep(6)
+for _ in ebsp.join({"w": numpy.zeros(3)}, 12, batch=1):
+    time.sleep(0.05)
+    ebsp.combine({"w": numpy.ones(3)})
+    ebsp.step()
+END
+    real_times
+    expect 0 run -r run -n 2 -p balance -- "$python" joining.py
+    json_true run/summary.json '.gain.times < 0.6'
+}

@@ -555,6 +555,46 @@ test_calls_in_pass(void)
        "the work for such calls does not count as computing");
 }
 
+/* Returns the seconds of computing that a policy hears of, for a step of 40 s
+ * of which 8 s were work for the all-reduce. */
+static int64_t
+time_step(uint64_t samples)
+{
+    struct call_times t = {.called_ns = clock_now_ns(),
+                           .busy_ns = 40 * NS_PER_S};
+    struct msg_collect m = {.batches = 1,
+                            .samples = samples,
+                            .total = 64,
+                            .exchange_ns = 8 * NS_PER_S};
+    struct emulator_order o =
+        call_times_begin_step(&t, &m, &(struct job){.workers = 2});
+
+    call_times_send_step(&t, &o, &m, &(struct work_times){0});
+    return (m.times.compute_ns - (t.sent_ns - o.computed_ns)) / NS_PER_S;
+}
+
+static void
+test_time_of_solo(void)
+{
+    ok(time_step(64) == 32, "a solo shows the time without the all-reduce");
+    ok(time_step(48) == 40, "a share does not");
+}
+
+static void
+test_unseen_cost(void)
+{
+    for (int is_short = 0; is_short < 2; is_short++) {
+        struct run r = cut(0, is_short ? 1e-4 : 1e-3);
+
+        r.step.unseen_s = 3e-3;
+        make_steps(&r, 20, RESTS, 128);
+        ok(gain_meter_estimate(&r.meter).is_bound == is_short,
+           "with passes of %d ms the estimate is %s bound", is_short ? 13 : 128,
+           is_short ? "a" : "no");
+        gain_meter_release(&r.meter);
+    }
+}
+
 int
 main(void)
 {
@@ -573,5 +613,7 @@ main(void)
     test_words();
     test_emulation();
     test_calls_in_pass();
+    test_time_of_solo();
+    test_unseen_cost();
     return done();
 }

@@ -83,6 +83,7 @@ class _Joiner:
 
     def _join(self, losses: Any) -> None:
         share = _share_passes if _process.is_lockstep() else _share_steps
+        _process.begin_join()
         with uncollected():  # the search for the optimizers collects
             share(losses)
         with names.for_training():

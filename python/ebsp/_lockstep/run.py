@@ -129,9 +129,10 @@ class LockstepRun:
         flags = 0 if self.rows else _abi.COLLECT_IF_FIRST
         if can_catch_up and not _process.tells_workers_apart():
             flags |= _abi.COLLECT_GOES_ON
-        self.membership.enter(flags, chosen)
-        for listener in self.listeners:
-            listener.on_join()
+        with self.stopwatch.reducing():
+            self.membership.enter(flags, chosen, _process.time_join())
+            for listener in self.listeners:
+                listener.on_join()
         whereabouts.watch(self.group.client, lambda: self.stopwatch.is_away()
                           or self._replica.is_evaluating())
 

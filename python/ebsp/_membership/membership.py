@@ -132,13 +132,15 @@ class Membership:
         return self._fast_forward and self._fast_forward.write_place(
             self._passes.ahead.n_computed)
 
-    def enter(self, flags: int = 0,
-              chosen: Choices | None = None) -> bytes | None:
+    def enter(self, flags: int = 0, chosen: Choices | None = None,
+              joining_ns: int = 0) -> bytes | None:
         """Afterwards it is a member, or the run is over. If the flags allow
-        otherwise, it may return the note of the lead's last step instead."""
+        otherwise, it may return the note of the lead's last step instead.
+        `joining_ns` is how long the join has held the script up so far."""
         group = self._group
         while not group.is_over:
             result = group.call(_abi.COLLECT_ENTER, "", flags=flags,
+                                exchange_ns=joining_ns,
                                 epoch=max(self._epochs.next,
                                           self._epochs.not_before))
             if result.flags & _abi.RESULT_STATE:

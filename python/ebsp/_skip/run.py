@@ -205,7 +205,8 @@ class SkippingRun(TorchRun):
         state = self.membership.state
         self.samples.loading.reset()
         self.stopwatch.come_back()  # from before the replay
-        self.stopwatch.reset()
+        if state:
+            self.stopwatch.reset()
         self.stopwatch.spoil()
         self.epochs.jump()
         self.local.go_live()

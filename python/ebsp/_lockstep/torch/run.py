@@ -193,6 +193,7 @@ def start(model: Module | Sequence[Module],
     `chosen` takes the place of the settings that are compared by default,
     and `least` that of the smallest share that the model allows. See
     LockstepRun.begin for `can_catch_up`."""
+    _process.begin_join()
     end_previous()
     pytorch.check()
     optimizers = list(map(fabric.unwrap_optimizer, as_list(opt)))

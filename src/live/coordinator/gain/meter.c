@@ -17,6 +17,8 @@
 #define ENOUGH_LONE 4
 /* Fewer still refute a scaled time that is so many times as long. */
 #define REFUTED 1.1
+/* An estimate is only a bound if so much of a pass may be ebsp's own work. */
+#define MOST_UNSEEN 0.075
 
 struct gain_worker {
     struct alone cut;          /* a size is the samples of a pass */
@@ -139,6 +141,7 @@ gain_meter_begin(struct gain_meter *m, const struct gain_step *s)
         return;
     m->seconds += s->seconds;
     m->samples += (double)s->samples;
+    m->unseen_s += s->samples > 0 ? s->batches * s->unseen_s : 0;
 }
 
 int
@@ -318,6 +321,12 @@ is_refuted(const struct gain_meter *m, const struct pace *best)
     return false;
 }
 
+static bool
+has_short_passes(const struct gain_meter *m, const struct pace *best)
+{
+    return m->unseen_s > MOST_UNSEEN * m->samples * best->sample_s;
+}
+
 struct gain
 gain_meter_estimate(const struct gain_meter *m)
 {
@@ -341,7 +350,8 @@ gain_meter_estimate(const struct gain_meter *m)
     if (best.sample_s == 0 || m->seconds <= 0)
         return g;
     g.times = (work * average_alike(m, &best) + best.once_s) / m->seconds;
-    g.is_bound = best.is_bound || is_refuted(m, &best);
+    g.is_bound =
+        best.is_bound || is_refuted(m, &best) || has_short_passes(m, &best);
     for (int k = 0; k < GAIN_LOSSES; k++)
         g.lost[k] = m->lost_s[k] / m->present_s;
     g.lost[GAIN_UNUSED] += m->undone / m->samples * m->train_s / m->present_s;

@@ -18,6 +18,8 @@ struct gain_step {
     uint32_t least;   /* samples of a pass of a member that has none */
     bool is_whole;    /* the mini-batches were assigned, not cut */
     double work;      /* of all members; 0: the window was not planned */
+    double unseen_s;  /* of ebsp's work on a mini-batch, which may pass for
+                         training */
     bool is_solo;     /* it only times one member, and is no part of the gain */
 };
 
@@ -40,7 +42,7 @@ struct gain_meter {
     struct gain_worker **worker; /* by rank; NULL: it has made no step */
     uint32_t n_workers;
     struct gain_step step; /* that is being added */
-    double seconds, samples, undone;
+    double seconds, samples, undone, unseen_s;
     double present_s, lost_s[GAIN_LOSSES]; /* sums over the members */
     double train_s; /* the same, in passes that have counted */
 };

@@ -314,6 +314,7 @@ lockstep_take_call(struct worker_slot *w)
     windows_note_call(w);
     lateness_note_call(w);
     lockstep_count_times(w);
+    lockstep_count_join(w);
     routes_count_traffic(w);
     lockstep_watch_lead(w);
     if (parting_ignores_call(w))

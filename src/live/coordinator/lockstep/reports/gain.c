@@ -8,6 +8,8 @@
 
 #define LOG_EVERY_NS NS_PER_S
 #define OUTAGE_NS    (2 * NS_PER_S) /* without a frame or a heartbeat */
+/* What the Python package may take for a mini-batch, without timing it. */
+#define UNSEEN_S 3e-3
 
 static double
 seconds(int64_t ns)
@@ -23,6 +25,7 @@ describe_step(const struct coordinator *co, int64_t since_ns, int64_t now_ns)
                              .batches = lead->batches,
                              .total = lead->total,
                              .least = co->c.job->program.model.least,
+                             .unseen_s = UNSEEN_S,
                              .is_whole = lead->flags & EBSP_COLLECT_WHOLE};
 
     for (uint32_t i = 0; i < co->n_slots; i++) {
@@ -84,7 +87,7 @@ script_step(const struct coordinator *co, struct gain_step *step)
 {
     if (scripted_get_share_seconds(&co->slot[co->lead]) == 0)
         return;
-    step->seconds = 0;
+    step->seconds = step->unseen_s = 0;
     EACH_SLOT (w, co)
         step->seconds = fmax(step->seconds, get_scripted_seconds(w));
 }
@@ -185,6 +188,20 @@ lockstep_count_silence(struct coordinator *co)
         s->silent_ns += now_ns - s->silent_until_ns;
         s->silent_until_ns = now_ns;
     }
+}
+
+/* Alone the script would have trained since it has begun to join. */
+void
+lockstep_count_join(const struct worker_slot *w)
+{
+    struct coordinator *co = w->coordinator;
+    const struct slot_lockstep *s = w->lockstep;
+    int64_t began_ns =
+        s->called_ns - clamp_ns(s->call.exchange_ns, s->called_ns - 1);
+
+    if (w->rank == 0 && s->call.kind == EBSP_COLLECT_ENTER &&
+        s->call.exchange_ns > 0 && co->lockstep->gain.step_ns == 0)
+        co->lockstep->gain.step_ns = began_ns;
 }
 
 void

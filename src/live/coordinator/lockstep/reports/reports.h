@@ -45,6 +45,8 @@ void lockstep_add_need(const struct coordinator *co, struct memory_need *n);
 void lockstep_count_wait(struct worker_slot *w, int64_t until_ns);
 /* True once the trial of "ebsp check" has warmed up. */
 bool lockstep_wants_solos(const struct coordinator *co);
+/* Counts the time before the first ENTER of worker 0, if this is that call. */
+void lockstep_count_join(const struct worker_slot *w);
 /* Counts the times of a call that all members have made. */
 void lockstep_count_gain(struct coordinator *co);
 /* Is called often.  The time of an outage is no part of a member's time. */
