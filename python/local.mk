@@ -141,6 +141,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_environment/__init__.py \
 	python/ebsp/_environment/builds.py \
 	python/ebsp/_environment/giver.py \
+	python/ebsp/_environment/ignored.py \
 	python/ebsp/_environment/installers.py \
 	python/ebsp/_environment/packages.py \
 	python/ebsp/_environment/pythons.py \

@@ -75,6 +75,19 @@ has_card() {
     [[ $stderr == *'does not give: draft'* && $stderr != *secret* ]]
 }
 
+@test "what git ignores of an editable package stays here, unless its build has made it" {
+    mkdir -p project/draft project/draft.egg-info
+    touch project/local_settings.py project/draft/{__init__.py,_version.py,fast.so,secrets.yaml}
+    printf '%s\n' local_settings.py _version.py '*.so' secrets.yaml >project/.gitignore
+    printf 'Name: draft\nVersion: 0.1\n' >project/draft.egg-info/PKG-INFO
+    echo local_settings >project/draft.egg-info/top_level.txt
+    echo "$PWD/project" >"$(echo venv/lib/*/site-packages)/easy-install.pth"
+    on_host 0 'python3 -c "import draft._version"'
+    [ "$(find "$home" -name fast.so -o -name secrets.yaml -o -name local_settings.py | wc -l)" -eq 1 ]
+    stderr_has 'as its build has made them: _version.py, fast.so'
+    stderr_has 'which stay here: local_settings.py, secrets.yaml'
+}
+
 # bats test_tags=extra
 @test "PyTorch is the first build that fits the card and works on it" {
     local build

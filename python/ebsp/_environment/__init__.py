@@ -8,6 +8,7 @@ need only the standard library.
     giver.py       describes the environment, and sends what no index has
     packages.py    what is installed in a folder, and its files
     wheels.py      packs an installed package as a wheel
+    ignored.py     the files of an editable one that git ignores
     taker.py       makes the host's environment equal to the description
     pythons.py     the host's interpreters and environments
     installers.py  pip and uv

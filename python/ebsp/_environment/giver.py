@@ -21,6 +21,7 @@ from pathlib import Path
 from typing import IO, Any
 
 from .. import _versions
+from . import user
 from .packages import (OTHER_PYTHON, Package, list_build, list_packages,
                        name_build, name_requirement)
 from .wheels import Wheel
@@ -95,6 +96,14 @@ def _find_obstacle(package: Package, wheel: Wheel,
     return None
 
 
+def _tell_of_ignored(name: str, wheel: Wheel) -> None:
+    for files, fate in ((wheel.built, "are sent, as its build has made them"),
+                        (wheel.withheld, "stay here")):
+        if files:
+            user.note(f"git ignores these files of {name}, which {fate}: "
+                      + user.list_some(sorted(x.name for x in files)))
+
+
 def _answer(packages: dict[str, Package], request: dict[str, Any],
             room: int) -> int:
     """Returns the bytes of the packages that it has sent."""
@@ -114,6 +123,7 @@ def _answer(packages: dict[str, Package], request: dict[str, Any],
         if obstacles[name]:
             _write_line({"why": obstacles[name]})
             continue
+        _tell_of_ignored(name, wheel)
         with tempfile.TemporaryFile() as file:
             wheel.write(file)
             _write_file(wheel.name, file)

@@ -10,6 +10,7 @@ import re
 from importlib import metadata
 from pathlib import Path
 from typing import Any, Iterable, Iterator
+from urllib.parse import unquote, urlparse
 
 # These must come from one build.
 TORCHES = ("torch", "torchvision", "torchaudio")
@@ -64,6 +65,12 @@ class Package:
     @property
     def is_of_index(self) -> bool:
         return not (self._origin or self.is_editable)
+
+    @property
+    def project(self) -> Path:
+        """The folder from which an editable package was installed."""
+        path = unquote(urlparse(self._origin.get("url", "")).path)
+        return Path(path or self.site).resolve()
 
     def list_commands(self) -> set[str]:
         return {x.name for x in self._distribution.entry_points

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What the taker tells the user. The launcher reads these lines from standard
-error (src/hosts/launch/remote.c), and puts the host's name before them."""
+"""What the user is told. The launcher reads these lines from standard error
+(src/hosts/launch/remote.c), and puts the host's name before them."""
 from __future__ import annotations
 
 import os

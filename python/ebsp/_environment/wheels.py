@@ -11,12 +11,15 @@ import zipfile
 from pathlib import Path
 from typing import IO
 
+from .ignored import find_ignored
 from .packages import Package
 
 # The giver decides whether compiled files fit the host, so any tag will do.
 _TAG = "py3-none-any"
 _WHEEL = f"Wheel-Version: 1.0\nRoot-Is-Purelib: true\nTag: {_TAG}\n"
 _COMPILED = re.compile(r"\.so(\.|$)")
+# What a build writes into a package, which cannot be imported without it.
+_BUILT = re.compile(r".*\.so(\.[\d.]+)?|_*version_*\.py")
 
 
 class Wheel:
@@ -26,6 +29,9 @@ class Wheel:
                               for x in (package.name, package.version))
         self.name = f"{self._stem}-{_TAG}.whl"
         self._texts: dict[str, str] = {}
+        # Files of an editable package that git ignores.
+        self.built: set[Path] = set()
+        self.withheld: set[Path] = set()
         self.files = (self._place_sources() if package.is_editable
                       else self._place_installed())
 
@@ -41,7 +47,13 @@ class Wheel:
         sources = self._package.list_sources()
         self._texts[f"{self._stem}.pth"] = "".join(
             f"../../../{folder}{x}\n" for x in sorted(set(sources.values())))
-        return {f"{self._stem}.data/data/{folder}{x}": x for x in sources}
+        installed = {(self._package.site / x).resolve()
+                     for x in self._package.list_installed()}
+        for x in find_ignored(sources.keys() - installed,
+                              {self._package.project, *sources.values()}):
+            (self.built if _BUILT.fullmatch(x.name) else self.withheld).add(x)
+        return {f"{self._stem}.data/data/{folder}{x}": x for x in sources
+                if x not in self.withheld}
 
     def _place_installed(self) -> dict[str, Path]:
         """The installer writes the commands and the metadata anew."""
