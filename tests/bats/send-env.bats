@@ -76,12 +76,12 @@ has_card() {
 }
 
 @test "what git ignores of an editable package stays here, unless its build has made it" {
-    mkdir -p project/draft project/draft.egg-info
-    touch project/local_settings.py project/draft/{__init__.py,_version.py,fast.so,secrets.yaml}
+    mkdir -p project/src/draft project/src/draft.egg-info
+    touch project/setup.py project/src/local_settings.py project/src/draft/{__init__.py,_version.py,fast.so,secrets.yaml}
     printf '%s\n' local_settings.py _version.py '*.so' secrets.yaml >project/.gitignore
-    printf 'Name: draft\nVersion: 0.1\n' >project/draft.egg-info/PKG-INFO
-    echo local_settings >project/draft.egg-info/top_level.txt
-    echo "$PWD/project" >"$(echo venv/lib/*/site-packages)/easy-install.pth"
+    printf 'Name: draft\nVersion: 0.1\n' >project/src/draft.egg-info/PKG-INFO
+    echo local_settings >project/src/draft.egg-info/top_level.txt
+    echo "$PWD/project/src" >"$(echo venv/lib/*/site-packages)/easy-install.pth"
     on_host 0 'python3 -c "import draft._version"'
     [ "$(find "$home" -name fast.so -o -name secrets.yaml -o -name local_settings.py | wc -l)" -eq 1 ]
     stderr_has 'as its build has made them: _version.py, fast.so'

@@ -4,7 +4,7 @@ import subprocess
 
 import pytest
 
-from ebsp._environment.ignored import find_ignored
+from ebsp._environment.ignored import Unknown, find_ignored
 
 
 def make(top, files):
@@ -50,7 +50,14 @@ def test_a_tracked_file_and_an_inner_repository_are_not_ignored(tmp_path):
                         "inner/b.py") == {"inner/b.py"}
 
 
+def test_a_project_that_is_ignored_as_a_whole_has_its_own_rules(tmp_path):
+    make(tmp_path, {".gitignore": "*\n", "project/.gitignore": "b.py\n",
+                    "project/src/a.py": "", "project/src/b.py": ""})
+    git(tmp_path, "init", "-q")
+    assert list_ignored(tmp_path / "project", "a.py", "b.py") == {"b.py"}
+
+
 def test_nothing_passes_if_git_fails(tmp_path):
     make(tmp_path, {".git": "no repository", "src/a.py": ""})
-    with pytest.raises(SystemExit, match="git cannot tell"):
+    with pytest.raises(Unknown, match="git cannot tell"):
         list_ignored(tmp_path, "a.py")

@@ -82,6 +82,8 @@ def _is_too_old(python: str, package: Package) -> bool:
 
 def _find_obstacle(package: Package, wheel: Wheel,
                    request: dict[str, Any]) -> str | None:
+    if wheel.obstacle:
+        return wheel.obstacle
     if not wheel.files and not package.read("RECORD"):
         return "its files are not listed"
     if request["python"] != _PYTHON and (

@@ -4,24 +4,29 @@ from __future__ import annotations
 
 import os
 import subprocess
-import sys
 import tempfile
 from collections import defaultdict
+from functools import lru_cache
 from pathlib import Path
 from typing import Iterable
 
 _NONE_IGNORED = 1  # exit status of "git check-ignore"
 
 
+class Unknown(Exception):
+    """git gives no answer. The text can follow "because"."""
+
+
 def _run_git(folder: Path, *words: str, given: bytes = b"") -> bytes:
     try:
         git = subprocess.run(["git", "-C", folder, *words], input=given,
-                             stdout=subprocess.PIPE)
+                             capture_output=True)
     except FileNotFoundError:
-        sys.exit("git is needed on this machine, to tell which files of an "
-                 "editable package it ignores")
+        raise Unknown("git is needed on this machine, to tell which of its "
+                      "files are ignored") from None
     if git.returncode not in (0, _NONE_IGNORED):
-        sys.exit(f"git cannot tell which files in {folder} it ignores")
+        raise Unknown("git cannot tell which of its files are ignored ("
+                      + os.fsdecode(git.stderr).partition("\n")[0] + ")")
     return git.stdout
 
 
@@ -38,19 +43,26 @@ def _ask(top: Path, files: Iterable[Path]) -> set[Path]:
     return {top / os.fsdecode(x) for x in names.split(b"\0") if x}
 
 
-def find_ignored(files: Iterable[Path], projects: set[Path]) -> set[Path]:
-    """Outside of a repository the rules of the outermost of `projects` hold.
-    A link counts as its target, and as itself if it leads out of its project.
-    """
-    def find_top(file: Path) -> Path:
-        return next((x for x in file.parents if (x / ".git").exists()), None
-                    ) or min(projects.intersection(file.parents),
-                             default=file.parent)
+def _find_top(folder: Path, projects: set[Path]) -> Path:
+    """The folder whose rules hold. That is the outermost of `projects` if no
+    repository has that, or if one ignores it as a whole."""
+    above = [folder, *folder.parents]
+    project = min(projects.intersection(above), default=None)
+    top = next((x for x in above if (x / ".git").exists()), None)
+    if top and not (project and top in project.parents
+                    and _ask(top, [project])):
+        return top
+    return project or folder
 
+
+def find_ignored(files: Iterable[Path], projects: set[Path]) -> set[Path]:
+    """A link counts as its target, and as itself if it leads out of its
+    project."""
+    find_top = lru_cache(None)(lambda folder: _find_top(folder, projects))
     judged, by_top = {}, defaultdict(set)
     for file in files:
-        tops = {find_top(x): x for x in (file.parent.resolve() / file.name,
-                                         file.resolve())}
+        tops = {find_top(x.parent): x
+                for x in (file.parent.resolve() / file.name, file.resolve())}
         judged[file] = tops.values()
         for top, x in tops.items():
             by_top[top].add(x)

@@ -16,6 +16,7 @@ from urllib.parse import unquote, urlparse
 TORCHES = ("torch", "torchvision", "torchaudio")
 # Why the giver may not send a package.
 OTHER_PYTHON = "it is for another Python"
+_PROJECT_FILES = "pyproject.toml", "setup.py", "setup.cfg"
 # Each build of PyTorch requires its own choice of these.
 _LIBRARY = re.compile(r"(nvidia|cuda|rocm|intel)-.*|.*triton.*")
 
@@ -70,7 +71,9 @@ class Package:
     def project(self) -> Path:
         """The folder from which an editable package was installed."""
         path = unquote(urlparse(self._origin.get("url", "")).path)
-        return Path(path or self.site).resolve()
+        folder = Path(path or self.site).resolve()
+        return next((x for x in (folder, *folder.parents) if any(
+            (x / name).exists() for name in _PROJECT_FILES)), folder)
 
     def list_commands(self) -> set[str]:
         return {x.name for x in self._distribution.entry_points

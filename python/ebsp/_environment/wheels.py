@@ -11,7 +11,7 @@ import zipfile
 from pathlib import Path
 from typing import IO
 
-from .ignored import find_ignored
+from .ignored import Unknown, find_ignored
 from .packages import Package
 
 # The giver decides whether compiled files fit the host, so any tag will do.
@@ -32,8 +32,12 @@ class Wheel:
         # Files of an editable package that git ignores.
         self.built: set[Path] = set()
         self.withheld: set[Path] = set()
-        self.files = (self._place_sources() if package.is_editable
-                      else self._place_installed())
+        self.obstacle: str | None = None  # why it cannot be made
+        try:
+            self.files = (self._place_sources() if package.is_editable
+                          else self._place_installed())
+        except Unknown as error:
+            self.files, self.obstacle = {}, str(error)
 
     @property
     def is_compiled(self) -> bool:
