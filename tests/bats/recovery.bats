@@ -222,6 +222,12 @@ loses_lead() {
     loses_lead end
 }
 
+@test "a lead that fails behind its loop leaves a checkpoint to such a successor" {
+    verdict="no difference found"
+    loses_lead 'nowhere copying failing'
+    run ! grep 'the run goes back' log
+}
+
 # bats test_tags=extra
 @test "the successor makes a step again whose all-reduce the lead has completed" {
     verdict="no difference found"

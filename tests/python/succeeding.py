@@ -9,7 +9,8 @@ The first process of worker 0 is killed at that place of its third epoch:
     step     between the all-reduce and the step of the optimizer
     end      before it saves the files
 
-With `copying` the script keeps its best weights in memory.
+With `copying` the script keeps its best weights in memory. With `failing` that
+process raises an error behind the loop.
 """
 import os
 import signal
@@ -60,6 +61,7 @@ def main():
             save(best_name, model.weight.flatten().tolist())
             if "copying" in WORDS:
                 kept = model.weight.detach().clone()
+    assert "failing" not in WORDS or RANK != "0"
     save("result", (model.weight if kept is None else kept).flatten().tolist())
 
 

@@ -92,10 +92,10 @@ class Listener:
         already. It computes nothing in these, so its model does not fit them.
         """
 
-    def on_false_successor(self) -> None:
+    def on_false_successor(self, doubt: Callable[[], None]) -> None:
         """This worker is about to take the lead, with false variables, and
         will start again. The lost lead has saved the files of the last step.
-        """
+        `doubt` is to be called if the user gets a file of this worker."""
 
     # ---- outside of the steps ----
 

@@ -17,6 +17,7 @@ from .cuts import Cutter, Shares
 from .digests import Digests
 
 _HAS_STATE = _abi.RESULT_STATE | _abi.RESULT_TAKES_LEAD
+_WAIT = "a wait for the lead"
 _HAS_GONE_BACK = ("the run returns to a place that this worker's script has "
                   "passed or skipped")
 
@@ -106,6 +107,7 @@ class Group:
         self.has_journal = False
         self.may_save: Callable[[], bool] = lambda: True
         self._on_splitting: Callable[[], None] = lambda: None
+        self._on_summons: Callable[[], None] = lambda: None
         self._on_abandoning: Callable[[int, bool], None] = lambda *_: None
         self._has_pushed = False  # in the last call
         self._warned: set[str] = set()
@@ -409,12 +411,22 @@ class Group:
         """Waits until the lead has made its next call, or this worker has
         become the lead. Returns whether the lead's script is at its end."""
         while self.is_active and not self.leads:
-            result = self._call(_abi.COLLECT_PLAIN, "a wait for the lead", (),
+            result = self._call(_abi.COLLECT_PLAIN, _WAIT, (),
                                 {"flags": _abi.COLLECT_OPTIONAL})
-            if not result.shares:  # else another member has become the lead
+            if not result.shares:  # else the lead is another one, or summons
                 return bool(result.flags & (_abi.RESULT_LEAD_ENDS
                                             | _abi.RESULT_OVER))
+            if result.notes.get(self.lead):
+                self._on_summons()
         return self.is_over and not self.leads
+
+    def summon(self) -> bool:
+        """The lead meets the members that await it, and returns whether all
+        have come. They then run the function of `call_on_summons`."""
+        return bool(self.try_exchange(_WAIT, [_tree.Part.of(b"come")]))
+
+    def call_on_summons(self, callback: Callable[[], None]) -> None:
+        self._on_summons = callback
 
     def from_lead(self, what: str, make: Callable[[], Any],
                   flags: int = 0) -> Any:

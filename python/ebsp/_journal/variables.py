@@ -209,9 +209,13 @@ class Variables:
 
     def has_copies(self) -> bool:
         """Whether the training has changed a copy of the model, or a temporary
-        file, which may be one."""
+        file, which may be one. Labels often have the shape of a bias."""
         found = self._find_changed(Paths())
-        return self.has_model(found) or bool(found["files"])
+        shapes = {x for x in self._shapes if len(x) > 1} or self._shapes
+        return bool(found["files"]) or any(
+            x.shape in shapes and x.is_floating_point()
+            and path not in (self._of_passes or ())
+            for path, x in found["tensors"])
 
     def has_model(self, saved: dict[str, Any]) -> bool:
         return any(self._is_model(x) for _, x in saved["tensors"])

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sys
 from collections import Counter
-from typing import Any, NoReturn
+from typing import Any, Callable, NoReturn
 
 from .. import _abi, _advice
 from .._client.exits import flush_files
@@ -24,6 +24,7 @@ from .._sync.local import LocalSteps
 
 _SKIPPED = ("this worker has come late and has skipped the epochs that were "
             "done, which are empty")
+_FAILURE = "a failure after the loop"
 
 _samples: Counter[str] = Counter()  # of the trainings that have ended
 
@@ -37,6 +38,8 @@ class Ending:
         self._membership, self._local = membership, local
         self._broadcasts, self._listeners = broadcasts, listeners
         self._last_generators: Any = None  # when a trainer has ended
+        self.lacks_successor: Callable[[], bool] = bool
+        group.call_on_summons(self._give_before_failing)
 
     # ---- the end of a trainer's work ----
 
@@ -154,16 +157,21 @@ class Ending:
 
     def save_work(self) -> None:
         """The script has failed behind its loop. A checkpoint is needed only
-        if no member goes on. Members that let the lead go first always do."""
-        group, what = self._group, "a failure after the loop"
+        if no member goes on. Members that let the lead go first do, unless
+        they cannot succeed it."""
+        group = self._group
         if not (self._membership.is_live and self._passes.is_between_steps()
                 and self._passes.n_begun):
             return
-        if (group.size == 1 or tells_workers_apart()) and group.try_gather(
-                what, None):
-            entries = self._describe_end()
-            self._local.average(_abi.COLLECT_LAST)
-            self._membership.give_before_failing(what, entries)
+        if (group.try_gather(_FAILURE, None)
+                if group.size == 1 or tells_workers_apart() else
+                group.leads and self.lacks_successor() and group.summon()):
+            self._give_before_failing()
+
+    def _give_before_failing(self) -> None:
+        entries = self._describe_end()
+        self._local.average(_abi.COLLECT_LAST)
+        self._membership.give_before_failing(_FAILURE, entries)
 
     def end_refused(self) -> None:
         """Another process would break the same rule. The lead keeps what it

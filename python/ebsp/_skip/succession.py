@@ -32,6 +32,7 @@ class Succession:
         self._lead = -1  # when `needs_replay` has last been asked
         self._looks_at = 0.0
         run.group.call_on_taking_lead(self._take_lead)
+        run.ending.lacks_successor = self._lacks_successor
 
     @property
     def has_skipped(self) -> bool:
@@ -60,8 +61,17 @@ class Succession:
             self._have_others_skipped |= loop.may_skip()
             if group.leads and loop.has_lead_part:
                 self._look_for_copies()
-        if self._have_others_skipped and self._journal.has_reads:
-            group.keep_lead()  # they may have read false losses
+        if self._may_others_be_misled():
+            group.keep_lead()
+
+    def _may_others_be_misled(self) -> bool:
+        return self._have_others_skipped and self._journal.has_reads
+
+    def _lacks_successor(self) -> bool:
+        """Whether the run may go back if this lead is lost between two steps.
+        """
+        return (self._may_others_be_misled()
+                or self._run.metadata.lead_has_copies)
 
     def _look_for_copies(self) -> None:
         """The others cannot see what the script keeps in the lead alone."""
@@ -73,20 +83,31 @@ class Succession:
     # ---- after its loss ----
 
     def _take_lead(self) -> None:
-        """Comes before any file of this worker replaces one of the lead."""
+        """Comes before any file of this worker replaces one of the lead.
+        Without a coordinator, its state is the only one that is left."""
         run, group = self._run, self._group
         if not (group.has_lost_lead and group.can_go_back
                 and run.membership.is_live and not run.local.is_on):
             return
+        if group.is_abandoned:
+            if self.is_misled and self._explain_lack():
+                self._doubt()
+        elif lack := self._explain_lack():
+            group.start_again(lack)
+        elif self.is_misled:
+            for listener in run.listeners:
+                listener.on_false_successor(self._doubt)
+
+    def _explain_lack(self) -> str | None:
+        """What no replay could make up for."""
         if self.is_misled and self._loop.roll_call.awaits_lead:
-            group.start_again("the lead was lost between two steps, and this "
-                              "worker's script lacks its losses")
-        if (self.has_missed_lead_part and run.metadata.lead_has_copies
+            return ("the lead was lost between two steps, and this worker's "
+                    "script lacks its losses")
+        if (self.has_missed_lead_part and self._run.metadata.lead_has_copies
                 or self.is_misled and self._has_copies()):
-            group.start_again("only the lost lead had the right copies of the "
-                              "model for this worker's script")
-        for listener in run.listeners if self.is_misled else ():
-            listener.on_false_successor()
+            return ("only the lost lead had the right copies of the model for "
+                    "this worker's script")
+        return None
 
     def needs_replay(self) -> bool:
         """Whether a new lead has to start again. All members ask this at the
@@ -104,6 +125,9 @@ class Succession:
         """A lead could not start again if it has taken over in local steps, or
         in a run that cannot go back."""
         if self._group.leads and self.is_misled:
-            self._group.judge(_abi.REPORT_UNCHECKED, "the new lead's script "
-                              "has read the losses of passes that it has "
-                              "skipped", can_check=False)
+            self._doubt()
+
+    def _doubt(self) -> None:
+        self._group.judge(_abi.REPORT_UNCHECKED, "the new lead's script has "
+                          "read the losses of passes that it has skipped",
+                          can_check=False)

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import os
 import sys
-from typing import Any
+from typing import Any, Callable
 
 from ... import _abi
 from ..._group.events import Epoch, Listener
@@ -135,8 +135,12 @@ class Results(Listener, Drafting, Rule):
 
     # ---- a new lead ----
 
-    def on_false_successor(self) -> None:
+    def on_false_successor(self, doubt: Callable[[], None]) -> None:
         self._fresh.clear()
+        with view.plain():
+            if self._home and (self._membership.is_founder
+                               and self._list_unsaved()):
+                doubt()
 
     def _list_unsaved(self) -> list[str]:
         """The drafts that the user may lack: those of this step, and all if
