@@ -247,6 +247,20 @@ def test_a_state_from_within_a_step_lacks_what_its_passes_change(join):
             } == {"alias", "best", "loss"}
 
 
+def test_a_replay_does_not_miss_what_a_pass_had_as_at_the_join(join):
+    def make_passes(change):
+        script, own = join()
+        script.train(1)
+        own.note_pass(is_first=True)
+        script.rows = script.rows + 1
+        script.data = script.data + change
+        own.note_pass(is_first=False)
+        return own
+
+    saved = make_passes(0).save(True)
+    assert make_passes(1).load(saved) == []
+
+
 def test_temporary_files_go_to_the_replay_s_folder(join, tmp_path_factory):
     def train(text):
         script, own = join()

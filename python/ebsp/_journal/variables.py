@@ -229,6 +229,8 @@ class Variables:
         saved, paths = saved or {}, Paths()
         changed = self._find_changed(paths)
         spared = set(saved.get("spared", ()))
+        if spared:  # a mini-batch may have repeated values of the join
+            spared.update(self._of_passes or ())
         stale = [x for x in changed["tensors"] if x[0] not in spared]
         lacks = [
             *self._load_tensors(saved.get("tensors", ()), stale, paths,
