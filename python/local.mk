@@ -396,6 +396,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_sync/torch/optimizers.py \
 	python/ebsp/_sync/torch/quotients.py \
 	python/ebsp/_sync/torch/recorder.py \
+	python/ebsp/_sync/torch/solos.py \
 	python/ebsp/_sync/torch/statistics.py \
 	python/ebsp/_sync/torch/updates.py \
 	python/ebsp/_tree.py \

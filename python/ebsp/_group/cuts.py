@@ -239,6 +239,12 @@ class Cutter:
         any later one is cut, and announces its shares."""
         self._reserved = self.uncut + n, wait
 
+    def is_solo(self) -> bool:
+        """Whether there are other members, and none of them has a share."""
+        shares = self.latest if self._changes else ()
+        return len(shares) > 1 and [self._rank] == [
+            rank for rank, share, _ in shares if share]
+
     def is_idle(self) -> bool:
         """Whether this worker has no part in any mini-batch from now on. The
         others must have computed one without it: they may run out of memory

@@ -24,7 +24,7 @@ class Stopwatch:
 
     def read(self) -> dict[str, int]:
         """The times since the last reset, as fields of a STEP."""
-        self._count_exchange()
+        self._end_lap()
         return {"data_ns": self._data_ns, "away_ns": self._away_ns,
                 "exchange_ns": self._exchange_ns}
 
@@ -52,10 +52,14 @@ class Stopwatch:
         try:
             yield
         finally:
-            self._count_exchange()
+            self._end_lap()
             self._exchange_since_ns = 0
 
-    def _count_exchange(self) -> None:
+    def count_exchange(self, ns: int) -> None:
+        """As `reducing`, for time that the device has measured."""
+        self._exchange_ns += ns
+
+    def _end_lap(self) -> None:
         if self._exchange_since_ns:
             now_ns = self._read_clock()
             self._exchange_ns += now_ns - self._exchange_since_ns

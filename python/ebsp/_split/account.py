@@ -67,9 +67,7 @@ class Account:
 
     def begin_batch(self) -> None:
         """A solo shows the lead's speed, but not which calls can be split."""
-        group, n = self._group, self._n_in_company
-        self._is_solo = group.size > 1 and [group.rank] == [
-            rank for rank, share, _ in group.cutter.latest if share]
+        self._is_solo, n = self._group.cutter.is_solo(), self._n_in_company
         self._weight = (0 if self._is_solo else 1 if n <= _TOLD_AT
                         else 0 if n & (n - 1) else n)
 

@@ -48,6 +48,7 @@ class Steps:
         self._membership, self._all_reduce = membership, all_reduce
         self._local, self._batches = local, batches
         self.reducing = passes.stopwatch.reducing
+        self.count_exchange = passes.stopwatch.count_exchange
         self.is_sum = is_sum  # the loss is no mean
         self._is_syncing = True  # outside of no_sync()
         self._weight: float | None = None  # of the next pass
@@ -197,13 +198,6 @@ class Steps:
         if not cuts or self._passes.is_in_window:
             return 1.0
         return 1 - sum(cut.measure_left(ranks) for cut in cuts) / len(cuts)
-
-    def is_solo(self, own: Pass) -> bool:
-        """Whether the policy has given this member all samples, to learn its
-        time alone. No part of the all-reduce may then hide in that time."""
-        cut = own.cut
-        return bool(cut and cut.count == cut.size and not cut.is_whole
-                    and not self._passes.is_in_window)
 
     def keeps_gradients(self) -> bool:
         """Whether `keep_gradients` takes the place of `all_reduce`."""

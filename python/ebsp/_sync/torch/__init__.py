@@ -8,6 +8,7 @@
     updates.py        the random numbers that these steps draw
     forward.py        watches the first forward pass of a loop without a loader
     buckets.py        overlaps the all-reduce with the backward pass
+    solos.py          times its part in a step that one member computes
     cross_entropy.py  what a mean of cross entropies divides by
     divisors.py       cross entropies with class weights or ignored labels
     quotients.py      finds those that the script divides itself

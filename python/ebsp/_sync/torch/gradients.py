@@ -7,7 +7,6 @@ travels, and afterwards `grad` is what it would be alone.
 """
 from __future__ import annotations
 
-from contextlib import nullcontext
 from functools import lru_cache, partial
 from itertools import compress
 from operator import attrgetter
@@ -32,6 +31,7 @@ from ..steps import Steps
 from .buckets import Buckets
 from .divisors import Divisors
 from .nodes import is_constant
+from .solos import Solos
 
 _get_grad, _is_sparse = attrgetter("grad"), attrgetter("is_sparse")
 _NO_PASS = Pass()
@@ -57,6 +57,7 @@ class Gradients:
         self._parameters = tensors.trained
         self._buckets = Buckets(group, tensors, memory)
         self._queue = Queue(tensors.devices)
+        self._solos = Solos(group, steps, tensors.devices[0])
         self._listeners = listeners
         self._aside: dict[int, Tensor] = {}
         self._new: dict[int, Tensor] = {}  # gradients that are not all-reduced
@@ -117,8 +118,7 @@ class Gradients:
         earlier = self._prepare(coming)
         if keeps:
             self._buckets.remove_hooks()
-        elif coming.is_last and coming.scale > 0 and (
-                self._aside or not self._steps.is_solo(coming)):
+        elif coming.is_last and coming.scale > 0:
             self._buckets.begin_pass(self._steps.foresee_weights(
                 coming, self._scalers.last_divisor), self._aside)
         self._running = coming
@@ -287,10 +287,7 @@ class Gradients:
 
     def _reduce(self) -> None:
         dense = self._find_dense()
-        if is_solo := self._steps.is_solo(self._counted):
-            self.wait_for_device()
-        with torch.no_grad(), (self._steps.reducing() if is_solo
-                               else nullcontext()):
+        with torch.no_grad(), self._solos.sending(self._counted):
             present, flags = self._send(dense)
         scale = self._counted.scale / self._scalers.get_divisor()
         # Until here the device has mostly computed, as it would alone.
@@ -329,7 +326,8 @@ class Gradients:
                           dense: dict[int, Tensor]) -> None:
         self._take_result(result, dense)
         reads = self._memory.mark_reads()
-        reads.wait()
+        with self._solos.reading():
+            reads.wait()
         self._group.call_before_next(partial(await_mark, reads))
         if result.counts:
             self._scalers.rescale(self._group, result.present)
