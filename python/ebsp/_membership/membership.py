@@ -264,7 +264,8 @@ class Membership:
 
     def _begin_run(self, result: Result, chosen: Choices) -> None:
         """The first members take the lead's model, as it may be unseeded."""
-        if self._epochs.next > 0 or any(self._replica.steps):
+        if (self._epochs.next > 0 or any(self._replica.steps)
+                or self._is_in_replay):
             self._group.start_again()
         self.is_founder = True
         self._epochs.follow(Progress(drawn=0,

@@ -75,8 +75,9 @@ class Replay:
 
     # ---- a worker that is not live ----
 
-    def load(self, state: dict[str, Any]) -> None:
-        """A state from a loop that has joined at its loader has only steps."""
+    def load(self, state: dict[str, Any], batch: int) -> None:
+        """The script is at this mini-batch. A state from a loop that has
+        joined at its loader has only steps."""
         place = state.get("skipping", {})
         if not place:  # its generators may be from before the epoch's order
             state["generators"] = None
@@ -85,6 +86,8 @@ class Replay:
         self._loop_end = place.get("loop end")
         self.aim_at(0 if state["final"] else place.get("batch", 0),
                     place.get("order", {}))
+        if 0 < self.goal < batch and self._membership.is_resumed:
+            self._group.start_again()
 
     def aim_at(self, goal: int, order: dict[int, Any]) -> None:
         self.goal, self.order = goal, order

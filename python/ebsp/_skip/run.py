@@ -75,7 +75,7 @@ class Joined(Listener):
         self._run.values.admit()
 
     def on_load(self, state: dict[str, Any], has_members: bool) -> None:
-        self._run.skipping.replay.load(state)
+        self._run.skipping.replay.load(state, self._run.skipping.batch)
         self._run.skipping.buffers.forget()
 
 
