@@ -213,9 +213,33 @@ loses_lead() {
 }
 
 @test "the successor of a lead neither keeps nor saves the losses that it has skipped" {
-    verdict="no difference found, apart from what the script has added up in tensors"
     loses_lead pass
     run ! grep 'the run goes back' log
+}
+
+@test "the run goes back to a checkpoint for a sum of losses that only its lost lead had" {
+    loses_lead 'pass summing'
+}
+
+# bats test_tags=extra
+@test "it also does so for a metric that the successor has skipped" {
+    loses_lead 'pass measuring'
+}
+
+has_replayed_epoch() { (($(grep -c 'rank=1 epoch 1:' run/log) > 1)); }
+
+@test "a worker that has replayed steps starts again if the run goes back to its start" {
+    verdict='\(as the script alone\|no difference found\)$'
+    begin_at 10 'accumulating patient'
+    kill -KILL "$(pid_of 1)"
+    hold 11
+    while_running grep -q 'rank=1 waits to enter' run/log
+    hold 13 # the lead hears of it in one step, and tells its place in the next
+    while_running has_replayed_epoch
+    kill -KILL "$(pid_of 0)"
+    release
+    ends_as_alone
+    grep 'to its start' log
 }
 
 @test "the run goes back to a checkpoint for the files that its lost lead has not saved" {
@@ -223,14 +247,12 @@ loses_lead() {
 }
 
 @test "a lead that fails behind its loop leaves a checkpoint to such a successor" {
-    verdict="no difference found"
     loses_lead 'nowhere copying failing'
     run ! grep 'the run goes back' log
 }
 
 # bats test_tags=extra
 @test "the successor makes a step again whose all-reduce the lead has completed" {
-    verdict="no difference found"
     loses_lead step
 }
 
@@ -239,7 +261,6 @@ loses_lead() {
     loses_lead 'pass copying'
 }
 
-# bats test_tags=extra
 @test "a script with an early stop and moving averages outlives its lead" {
     begin_at 14 accumulating
     kill -KILL "$(pid_of 0)"
@@ -250,7 +271,6 @@ loses_lead() {
 
 # bats test_tags=extra
 @test "a step that is made again begins with its own first mini-batch" {
-    verdict="no difference found"
     loops=reading_ahead.py begin_at 8 ""
     kill -KILL "$(pid_of 0)"
     release

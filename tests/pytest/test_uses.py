@@ -73,3 +73,30 @@ def test_a_use_is_noticed_and_nothing_else(name, is_skipped):
     assert uses.has_misled == (is_skipped and bool(expected))
     uses.flows.unmark_all()
     assert type(outputs[0]) is type(y) is torch.Tensor
+
+
+TRACES = {
+    "number": (lambda x, kept: kept.update(n=kept.get("n", 0) + x.item()), 0),
+    "variable": (lambda x, kept: kept.update(last=x), 0),
+    "sum": (lambda x, kept: kept.update(n=kept.get("n", 0) + x), 1),
+    "read sum": (lambda x, kept: (
+        x.item(), str(kept.setdefault("n", torch.zeros(())).add_(x))), 1),
+    "list": (lambda x, kept: kept.setdefault("all", []).append(x), 1)}
+
+
+@pytest.mark.parametrize("n_steps", [2, 100])
+@pytest.mark.parametrize("name", TRACES)
+def test_a_tensor_from_an_earlier_step_leaves_a_trace(name, n_steps):
+    (each, expected), uses, kept = TRACES[name], Uses(), {}
+    model = torch.nn.Linear(4, 3)
+    for _ in range(n_steps):
+        uses.end_step()
+        uses.end()
+        uses.begin(Turn(traces=True), keeps=False)
+        uses.enter(x := torch.randn(2, 4))
+        uses.identify(model, 1)
+        uses.leave(outputs := [model(x)], True)
+        each(outputs[0].sum().detach(), kept)
+    assert uses.has_old_traces() == expected
+    assert not (uses.used or uses.has_misled)
+    uses.flows.unmark_all()

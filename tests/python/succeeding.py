@@ -9,8 +9,9 @@ The first process of worker 0 is killed at that place of its third epoch:
     step     between the all-reduce and the step of the optimizer
     end      before it saves the files
 
-With `copying` the script keeps its best weights in memory. With `failing` that
-process raises an error behind the loop.
+With `copying` the script keeps its best weights in memory. With `summing` it
+adds up the losses of all steps in a tensor, and with `measuring` in a module.
+With `failing` that process raises an error behind the loop.
 """
 import os
 import signal
@@ -22,6 +23,13 @@ from torch.utils.data import DataLoader
 
 FOLDER, PLACE, *WORDS = Path(sys.argv[1]), *sys.argv[2:]
 RANK = os.getenv("EBSP_" + "RANK")  # ebsp does not see this question
+
+
+class Metric(torch.nn.Module):
+    total = torch.zeros(())
+
+    def forward(self, outputs):
+        self.total = self.total + outputs.detach().mean()
 
 
 def pass_by(place, epoch):
@@ -40,24 +48,33 @@ def main():
     loader = DataLoader(torch.randn(32, 4), 8, shuffle=True)
     FOLDER.mkdir(exist_ok=True)
     best, best_name, kept = float("inf"), None, None
+    of_step, total, metric = 0, torch.zeros(()), Metric()
     for epoch in range(6):
         losses = []
         for i, x in enumerate(loader):
-            loss = (model(x) - x[:, :2].square()).square().mean()
+            outputs = model(x)
+            loss = (outputs - x[:, :2].square()).square().mean()
             pass_by("pass", epoch)
             loss.backward()
             losses.append(loss.item())
+            of_step += loss.detach()
+            if "measuring" in WORDS:
+                metric(outputs)
             if i % 2:
                 torch.nn.utils.clip_grad_norm_(model.parameters(), 2)
                 pass_by("step", epoch)
                 opt.step()
                 opt.zero_grad()
+                losses.append(of_step.item())
+                if "summing" in WORDS:
+                    total += of_step
+                of_step = 0
         pass_by("end", epoch)
-        save(f"losses-{epoch}", losses)
-        if losses[2] < best:
+        save(f"losses-{epoch}", [*losses, total.item(), metric.total.item()])
+        if losses[3] < best:
             if best_name:
                 os.remove(FOLDER / best_name)
-            best, best_name = losses[2], f"best-{epoch}"
+            best, best_name = losses[3], f"best-{epoch}"
             save(best_name, model.weight.flatten().tolist())
             if "copying" in WORDS:
                 kept = model.weight.detach().clone()

@@ -32,7 +32,7 @@ _MAKERS = re.compile(r"new_\w+|\w+_like")  # they take only a shape and a type
 
 class Mark(NamedTuple):
     names: frozenset[str]  # of the leaves that the tensor comes from
-    turn: int
+    turn: int  # of the oldest one
     is_made_up: bool
     is_selection: bool = False
 
@@ -51,7 +51,7 @@ def _join(marks: list[Mark]) -> Mark:
     if len(marks) == 1:
         return marks[0]
     names, turns, made_up, selections = zip(*marks)
-    return Mark(frozenset().union(*names), max(turns), any(made_up),
+    return Mark(frozenset().union(*names), min(turns), any(made_up),
                 any(selections))
 
 
@@ -113,17 +113,17 @@ class Flows:
         self._owner.note_use(mark)
         self.unmark_all(lambda x: not self._owner.is_news(x))
 
-    def use_collected(self, turn: int, least: int) -> None:
-        """A variable may still have a tensor from before this turn. But the
-        script collects them if it has some from at least so many turns."""
+    def find_old(self, turn: int, least: int) -> Mark | None:
+        """Joins the marks from before this turn, if the script has tensors
+        from at least so many turns."""
         def list_old() -> list[Mark]:
             old = [mark for _, mark in self._list() if mark.turn < turn]
             return old if len({x.turn for x in old}) >= least else []
 
-        if len(self._marks) >= least and list_old():
-            gc.collect()
-            if old := list_old():
-                self.use(_join(old))
+        if len(self._marks) < least or not list_old():
+            return None
+        gc.collect()
+        return _join(old) if (old := list_old()) else None
 
     # ---- code that is not the script's own ----
 
@@ -168,7 +168,10 @@ class Flows:
             self.use(mark)
 
     def read(self, x: Tensor, function: Callable[[], Any]) -> Any:
-        if readings.is_unwatched() and self._list_marks([x]):
+        is_of_loop = readings.is_of_loop()
+        for mark in self._list_marks([x]) if is_of_loop else ():
+            self.use(mark)
+        if (is_of_loop or readings.is_unwatched()) and self._list_marks([x]):
             with self.hidden():
                 return function()
         self._give_up(x)

@@ -5,6 +5,9 @@ than its loss, and exchanges these for the true ones in a skipped turn.
 Each leaf has a name that is the same in all workers. One worker marks the
 tensors, and flows.py tells it which are used. Numbers and texts cannot be
 followed, so they count as soon as they vary.
+
+The other workers give their made-up tensors marks without a name. These
+*traces* show whether such a script could go on in the place of that one.
 """
 from __future__ import annotations
 
@@ -35,6 +38,7 @@ _LARGE = 1 << 12  # bytes of an array that is loaded, and does not travel
 class Turn:
     watches: bool = False  # this worker's script is the one that counts
     observes: bool = False  # even the true values of this turn
+    traces: bool = False  # it does not count, and skips this turn
     given: Mapping[str, Any] = field(default_factory=dict)  # true values
     wanted: Collection[str] = ()  # by another worker
     noted: dict[str, Any] = field(default_factory=dict)  # their values
@@ -92,11 +96,13 @@ class Uses:
             weakref.WeakValueDictionary())
         self._shapes_vary = False  # of the mini-batches
         self._has_large_arrays = False  # of NumPy, in them
+        self._has_many_traces = False  # too many to follow them
         self._rows = 0
         # What the script has asked of these shapes, and whether it was cached.
         self._sizes: dict[Any, bool] = {}
         self._calls: list[_Call] = []  # under way
         self._turn, self._number = Turn(), 0
+        self._step_began = 0  # with this turn
         self._compares = False  # the values of this turn with earlier ones
         self._n_calls: Counter[str] = Counter()  # in this turn, by name
 
@@ -108,22 +114,37 @@ class Uses:
 
     def end(self) -> None:
         """The script comes to the next turn."""
-        last = self._number
-        if self._turn.observes:
-            self.flows.use_collected(last, _FEW_TURNS)
-        else:
-            self.flows.unmark_all(lambda x: x.turn < last and not x.is_made_up)
-            self.flows.use_collected(last, _MANY_TURNS)
+        flows, last, observes = self.flows, self._number, self._turn.observes
+        if not observes:
+            flows.unmark_all(lambda x: x.turn < last and not x.is_made_up)
+        if old := flows.find_old(last, _FEW_TURNS if observes else _MANY_TURNS):
+            self._has_many_traces |= not old.names
+            flows.use(old)
+
+    def end_step(self) -> None:
+        self._step_began = self._number + 1
+
+    def has_old_traces(self) -> bool:
+        """Whether the script has a tensor, such as a sum of losses, that comes
+        from made-up values of an earlier step."""
+        return self._has_many_traces or bool(
+            self.flows.find_old(self._step_began, 1))
+
+    @property
+    def has_metrics(self) -> bool:
+        return bool(self._metrics)
 
     # ---- what is used ----
 
     def note_use(self, mark: Mark) -> None:
         self.used |= mark.names
-        if mark.is_made_up and not self.has_misled:
+        if mark.names and mark.is_made_up and not self.has_misled:
             self.has_misled = True
             self.on_misleading()
 
     def is_news(self, mark: Mark) -> bool:
+        if not mark.names:
+            return not self._has_many_traces
         return not mark.names <= self.used or (mark.is_made_up
                                                and not self.has_misled)
 
@@ -173,6 +194,8 @@ class Uses:
                 turn.noted[name] = copy.copy(x)
             elif x.layout == torch.strided and not x.is_nested:
                 turn.noted[name] = x.detach().clone()
+        if turn.traces and is_made_up and is_tensor:
+            self.flows.mark(x, Mark(frozenset(), self._number, True))
         if not turn.watches:
             return x
         if is_array(x):
@@ -195,7 +218,8 @@ class Uses:
                true_ones: Collection[int] = ()) -> Any:
         """The value `is_foreign` if that of another worker counts."""
         turn = self._turn
-        if not (turn.wanted or self._compares or turn.watches and is_foreign):
+        if not (turn.wanted or self._compares
+                or is_foreign and (turn.watches or turn.traces)):
             return value
         return leaves.visit(value, name, partial(self._take, is_made_up,
                                                  is_foreign, true_ones))
@@ -247,7 +271,7 @@ class Uses:
         this worker may skip it."""
         call, turn = self._calls[-1], self._turn
         call.callee = callee
-        if line is not None and (turn.watches or turn.wanted):
+        if line is not None and (turn.watches or turn.traces or turn.wanted):
             call.name = self._name(
                 f"{getattr(callee, '__name__', type(callee).__name__)}:{line}")
         if turn.watches and (turn.observes or line is None):
@@ -264,7 +288,9 @@ class Uses:
                     and id(self._calls[-1].callee) in self._metrics)
 
     def note_loss(self, x: Tensor) -> None:
-        """It gets its true value in any case."""
+        """It gets its true value in the script that counts."""
+        if self._turn.traces:
+            return
         self.flows.unmark(x)
         if self._calls:
             self._calls[-1].losses.add(id(x))

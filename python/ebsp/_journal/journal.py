@@ -93,10 +93,6 @@ class Journal:
         self._owner = owner
         reads.wrap(self._read, self._ignored)
 
-    @property
-    def has_reads(self) -> bool:
-        return bool(self._keys)
-
     # ---- turns ----
 
     def begin_turn(self, turn: int) -> None:

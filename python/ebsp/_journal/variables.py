@@ -87,6 +87,8 @@ class Variables:
         self._table, self._optimizers = table, optimizers
         self._temporary = temporary.Temporary(is_temporary)
         self._shapes = {x.shape for x in table.trained if x.numel() > 1}
+        # Labels often have the shape of a bias.
+        self._matrices = {x for x in self._shapes if len(x) > 1} or self._shapes
         self._unchanged: set[Hashable] = set()
         self._numbers: dict[int, dict[str, Any]] = {}  # by id
         self._views: set[Hashable] = set()
@@ -152,13 +154,16 @@ class Variables:
         return self._walk(paths,
                           lambda x: self._describe_long(x) in self._unchanged)
 
-    def _find_changed(self, paths: Paths) -> dict[str, Any]:
+    def _find_changed(self, paths: Paths, only_copies: bool = False
+                      ) -> dict[str, Any]:
+        """The look at a tensor waits for its device."""
         tensors, numbers, n_objects = [], [], 0
         files: dict[object, tuple[Path, str]] = {}
         for path, x in self._walk_changing(paths):
             n_objects += 1
             if _is_tensor(x):
-                if self._describe(x) not in self._unchanged:
+                if (not only_copies or self._is_copy(path, x)) and (
+                        self._describe(x) not in self._unchanged):
                     tensors.append((path, x))
             elif (before := self._numbers.get(id(x))) is not None:
                 numbers += [(path, name, value)
@@ -207,18 +212,17 @@ class Variables:
             files.append((*place, temporary.read(file) if room >= 0 else None))
         return {**found, "tensors": tensors, "files": files, "spared": spared}
 
-    def has_copies(self) -> bool:
+    def has_copies(self, saved: dict[str, Any] | None = None) -> bool:
         """Whether the training has changed a copy of the model, or a temporary
-        file, which may be one. Labels often have the shape of a bias."""
-        found = self._find_changed(Paths())
-        shapes = {x for x in self._shapes if len(x) > 1} or self._shapes
+        file, which may be one. Without a state this looks at the script."""
+        found = saved or self._find_changed(Paths(), only_copies=True)
         return bool(found["files"]) or any(
-            x.shape in shapes and x.is_floating_point()
-            and path not in (self._of_passes or ())
-            for path, x in found["tensors"])
+            self._is_copy(*x) for x in found["tensors"])
 
-    def has_model(self, saved: dict[str, Any]) -> bool:
-        return any(self._is_model(x) for _, x in saved["tensors"])
+    def _is_copy(self, path: Path, x: Any) -> bool:
+        return (_is_tensor(x) and x.shape in self._matrices
+                and x.is_floating_point()
+                and path not in (self._of_passes or ()))
 
     def _is_model(self, x: Any) -> bool:
         return _is_tensor(x) and x.shape in self._shapes

@@ -48,6 +48,7 @@ class Outputs:
         self._wanted: list[str] = []
         self._is_used = False  # any tensor
         self._is_observed = False  # so that may still turn out
+        self._has_metrics = False  # modules that only the lead never skips
 
         # These are by mini-batch, for the window in hand.
         self._own: dict[int, Turn] = {}
@@ -64,21 +65,28 @@ class Outputs:
         self.has_made_up_values = False
 
     def save(self) -> dict[str, Any]:
-        return {"outputs": [self._wanted, self._is_used, self._is_observed]}
+        return {"outputs": [self._wanted, self._is_used, self._is_observed,
+                            self._has_metrics]}
 
     def load(self, state: dict[str, Any]) -> None:
         """The state of an older release lacks this."""
         self._agree(*state.get("outputs", ()))
 
     def _agree(self, wanted: Sequence[str] = (), is_used: bool = False,
-               is_observed: bool = False) -> None:
-        self._wanted = list(wanted)
+               is_observed: bool = False, has_metrics: bool = False) -> None:
+        self._wanted, self._has_metrics = list(wanted), has_metrics
         self._is_used, self._is_observed = is_used, is_observed
         self._judge_skipped()
 
     def _judge_skipped(self) -> None:
         self.has_made_up_values |= self._has_skipped and (
             self._is_used or bool(self._wanted))
+
+    def has_false_tensors(self) -> bool:
+        """Whether the passes that this worker has skipped in earlier steps
+        have left some in its script. No replay makes these true."""
+        return self._has_skipped and (self._has_metrics
+                                      or self._uses.has_old_traces())
 
     @property
     def _shares_rates(self) -> bool:
@@ -114,7 +122,8 @@ class Outputs:
         elif may_skip and role is Role.COMPUTES and not group.leads:
             turn.wanted, self._own[batch] = self._wanted, turn
         if may_skip and role is Role.SKIPS:
-            self._has_skipped |= not group.leads
+            turn.traces = not group.leads
+            self._has_skipped |= turn.traces
             self.has_made_up_values |= not has_losses
             self._judge_skipped()
         self._run.follow_lead_rates(self._shares_rates)
@@ -181,7 +190,7 @@ class Outputs:
         if self._group.leads:
             fits = uses.count_bytes() <= self._allowed
             order = [uses.list_wanted() if fits else [], bool(uses.used),
-                     self._turn.observes]
+                     self._turn.observes, uses.has_metrics]
             return {"wanted": order} if any(order) else {}
         for batch in batches:
             if (turn := self._own.get(batch)) and turn.wanted:
@@ -220,6 +229,7 @@ class Outputs:
 
     def end_step(self) -> None:
         self._has_seen_step |= self._turn.observes
+        self._uses.end_step()
 
     def _weigh(self) -> bool:
         """Returns whether the values travel. tests/bats/hold.bash may state

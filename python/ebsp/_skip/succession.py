@@ -1,12 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """Keeps a script with false variables from going on in place of the lead.
 
-A member's script may have read the losses of passes that it has skipped, or
+A member's script may have got false losses for the passes that it skipped, or
 left out lines that only the lead runs. If it succeeds a lost lead, it gives
 its state and starts again, and the replay makes its variables true.
 
-A replay cannot mend copies of the model, nor save the files that the lost lead
-has not come to. In these cases the run goes back to its last checkpoint.
+A replay cannot mend sums in tensors or copies of the model, nor save the files
+that the lost lead has not come to. In these cases the run goes back to its
+last checkpoint.
 """
 from __future__ import annotations
 
@@ -14,7 +15,6 @@ from time import monotonic
 from typing import Callable
 
 from .. import _abi
-from .._journal.journal import Journal
 from .._lockstep.torch.run import TorchRun
 from .loop import Loop
 
@@ -22,11 +22,11 @@ _PAUSE = 200  # between two looks for copies, in lengths of a look
 
 
 class Succession:
-    def __init__(self, run: TorchRun, loop: Loop, journal: Journal,
+    def __init__(self, run: TorchRun, loop: Loop,
                  has_copies: Callable[[], bool]) -> None:
         """`has_copies` looks for copies of the model in the variables."""
         self._run, self._group, self._loop = run, run.group, loop
-        self._journal, self._has_copies = journal, has_copies
+        self._has_copies = has_copies
         self.has_lead_part = self.has_missed_lead_part = False
         self._have_others_skipped = self._has_followed = False
         self._lead = -1  # when `needs_replay` has last been asked
@@ -35,13 +35,9 @@ class Succession:
         run.ending.lacks_successor = self._lacks_successor
 
     @property
-    def has_skipped(self) -> bool:
+    def is_misled(self) -> bool:
         """Whether the script has got false values while another one led."""
         return self._has_followed and self._loop.has_made_up_values
-
-    @property
-    def is_misled(self) -> bool:
-        return self.has_skipped and self._journal.has_reads
 
     # ---- while the lead is there ----
 
@@ -61,17 +57,13 @@ class Succession:
             self._have_others_skipped |= loop.may_skip()
             if group.leads and loop.has_lead_part:
                 self._look_for_copies()
-        if self._may_others_be_misled():
+        if self._have_others_skipped:
             group.keep_lead()
-
-    def _may_others_be_misled(self) -> bool:
-        return self._have_others_skipped and self._journal.has_reads
 
     def _lacks_successor(self) -> bool:
         """Whether the run may go back if this lead is lost between two steps.
         """
-        return (self._may_others_be_misled()
-                or self._run.metadata.lead_has_copies)
+        return self._have_others_skipped or self._run.metadata.lead_has_copies
 
     def _look_for_copies(self) -> None:
         """The others cannot see what the script keeps in the lead alone."""
@@ -103,6 +95,9 @@ class Succession:
         if self.is_misled and self._loop.roll_call.awaits_lead:
             return ("the lead was lost between two steps, and this worker's "
                     "script lacks its losses")
+        if self.is_misled and self._loop.outputs.has_false_tensors():
+            return ("only the lost lead had the right sums in the tensors of "
+                    "this worker's script")
         if (self.has_missed_lead_part and self._run.metadata.lead_has_copies
                 or self.is_misled and self._has_copies()):
             return ("only the lost lead had the right copies of the model for "
@@ -129,5 +124,5 @@ class Succession:
 
     def _doubt(self) -> None:
         self._group.judge(_abi.REPORT_UNCHECKED, "the new lead's script has "
-                          "read the losses of passes that it has skipped",
+                          "got false losses for passes that it has skipped",
                           can_check=False)

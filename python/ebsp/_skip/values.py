@@ -56,7 +56,7 @@ class Values:
         self._lacks: list[Lack] = []
         self._left: Left | None = None
         self._has_later_model = False  # than that of the script's place
-        self.succession = Succession(run, loop, journal, self._has_copies)
+        self.succession = Succession(run, loop, self._has_copies)
         run.group.call_on_taking_lead(self._judge_lead)
 
     def watch(self) -> None:
@@ -192,9 +192,9 @@ class Values:
         saved = left.variables if left else self._save_variables(
             self._loop.accumulates and (self.is_within_step
                                         or self._journal.is_in_turn))
-        if saved["spared"]:
+        if saved["spared"] and not self.is_within_step:  # see Succession
             group.judge(_abi.REPORT_SAME, _SUMS)
-        if self.succession.has_lead_part and self._variables.has_model(saved):
+        if self.succession.has_lead_part and self._variables.has_copies(saved):
             group.keep_lead()
             if self.succession.has_missed_lead_part:
                 group.judge(_abi.REPORT_UNCHECKED, "a moving average may lack "
@@ -261,5 +261,3 @@ class Values:
             group.judge(_abi.REPORT_SAME,
                         f'the script\'s variable "{lack.variable}"'
                         if lack.variable else "the script's own tensors")
-        if self.succession.has_skipped:
-            group.judge(_abi.REPORT_SAME, _SUMS)
