@@ -39,6 +39,14 @@ generate() {
 }
 
 # bats test_tags=extra
+@test "a run that cannot go back outlives a lead that had all passes of a step" {
+    local seed=25 # whose fault comes in the second epoch
+    generate line=no_line step=accumulated precision=float16 epochs=unfreeze fault=lead_lost \
+        shares=one_sample
+    [[ $output == *"because samples were left out"* ]]
+}
+
+# bats test_tags=extra
 @test "the generator holds a run for a newcomer" {
     generate chance=dropout fault=newcomer
     [[ $output == *"seed 1: the same samples, and"* ]]

@@ -15,6 +15,7 @@ from ebsp._journal import journal, paths, variables  # noqa: E402
 from ebsp._journal.pages import Reader, Writer  # noqa: E402
 from ebsp._patch import names  # noqa: E402
 from ebsp._skip import averages  # noqa: E402
+from ebsp._state.torch import checksums  # noqa: E402
 from ebsp._state.torch.tensors import Tensors  # noqa: E402
 
 
@@ -203,6 +204,18 @@ def save(join, value):
 def test_a_state_has_only_what_the_training_has_changed(join):
     assert {paths.name_variable(path) for path, _ in save(join, 5)["tensors"]
             } == {"alias", "buffer", "rows", "best", "loss"}
+
+
+def test_the_look_for_copies_waits_for_no_other_tensor(join, monkeypatch):
+    script, own = join()
+    script.labels, read = torch.zeros(7), set()
+    with monkeypatch.context() as patch:
+        patch.setattr(variables, "checksum", lambda x: (
+            read.add(x.shape), checksums.checksum(x))[1])
+        assert not own.has_copies()
+    assert read == {script.model.weight.shape, script.samples[0].shape}
+    script.train(5)
+    assert own.has_copies() and own.has_copies(own.save())
 
 
 def test_a_replay_gets_the_tensors_and_keeps_its_data(join):

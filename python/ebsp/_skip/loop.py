@@ -419,6 +419,7 @@ class Loop(loop.Loop):
             self.replay.give_zeros()
         if n_lost := len(self._blocks.lost) - n_lost:
             self._lose_samples(n_lost * self.size)
+            self.replay.give_zeros()  # nobody else may have had a pass
 
     # ---- passes ----
 
