@@ -226,6 +226,11 @@ loses_lead() {
     loses_lead 'pass measuring'
 }
 
+# bats test_tags=extra
+@test "and for a tensor that each mini-batch changes" {
+    loses_lead 'pass averaging'
+}
+
 has_replayed_epoch() { (($(grep -c 'rank=1 epoch 1:' run/log) > 1)); }
 
 @test "a worker that has replayed steps starts again if the run goes back to its start" {

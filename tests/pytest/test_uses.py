@@ -81,7 +81,11 @@ TRACES = {
     "sum": (lambda x, kept: kept.update(n=kept.get("n", 0) + x), 1),
     "read sum": (lambda x, kept: (
         x.item(), str(kept.setdefault("n", torch.zeros(())).add_(x))), 1),
-    "list": (lambda x, kept: kept.setdefault("all", []).append(x), 1)}
+    "list": (lambda x, kept: kept.setdefault("all", []).append(x), 1),
+    "sum of a step": (lambda x, kept: kept.setdefault(
+        "n", torch.zeros(())).zero_().add_(x), 0),
+    "rows": (lambda x, kept: kept.update(rows=list(x.repeat(300))), 1),
+    "thread": (lambda x, kept: in_thread(x.item), 1)}
 
 
 @pytest.mark.parametrize("n_steps", [2, 100])

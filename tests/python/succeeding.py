@@ -11,6 +11,7 @@ The first process of worker 0 is killed at that place of its third epoch:
 
 With `copying` the script keeps its best weights in memory. With `summing` it
 adds up the losses of all steps in a tensor, and with `measuring` in a module.
+With `averaging` it updates a moving average in each mini-batch.
 With `failing` that process raises an error behind the loop.
 """
 import os
@@ -48,7 +49,8 @@ def main():
     loader = DataLoader(torch.randn(32, 4), 8, shuffle=True)
     FOLDER.mkdir(exist_ok=True)
     best, best_name, kept = float("inf"), None, None
-    of_step, total, metric = 0, torch.zeros(()), Metric()
+    of_step, total, metric = 0, 0, Metric()
+    mean = model.weight.detach().clone()
     for epoch in range(6):
         losses = []
         for i, x in enumerate(loader):
@@ -60,6 +62,8 @@ def main():
             of_step += loss.detach()
             if "measuring" in WORDS:
                 metric(outputs)
+            if "averaging" in WORDS:
+                mean.lerp_(model.weight.detach(), 0.1)
             if i % 2:
                 torch.nn.utils.clip_grad_norm_(model.parameters(), 2)
                 pass_by("step", epoch)
@@ -70,7 +74,7 @@ def main():
                     total += of_step
                 of_step = 0
         pass_by("end", epoch)
-        save(f"losses-{epoch}", [*losses, total.item(), metric.total.item()])
+        save(f"losses-{epoch}", [*losses, float(total), metric.total.item()])
         if losses[3] < best:
             if best_name:
                 os.remove(FOLDER / best_name)
@@ -79,6 +83,7 @@ def main():
             if "copying" in WORDS:
                 kept = model.weight.detach().clone()
     assert "failing" not in WORDS or RANK != "0"
+    save("mean", mean.flatten().tolist())
     save("result", (model.weight if kept is None else kept).flatten().tolist())
 
 

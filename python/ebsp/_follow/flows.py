@@ -4,7 +4,7 @@
 The result of an operation inherits the marks of its operands. The script
 *uses* a tensor if it reads the values, combines them with those of another
 turn, or collects them. What only flows into a call or a backward pass is not
-used.
+used. The owner decides which marks are worth following after a use.
 """
 from __future__ import annotations
 
@@ -27,7 +27,9 @@ _MEASURES = {"__len__", "nelement", "numel", "size"}
 # The sizes of their results depend on the values.
 _SELECTIONS = {"argwhere", "bincount", "masked_select", "nonzero", "unique",
                "unique_consecutive"}
+_OVERWRITES = {"copy_", "fill_", "zero_"}  # nothing is left of the old values
 _MAKERS = re.compile(r"new_\w+|\w+_like")  # they take only a shape and a type
+_MOST_NAMELESS = 256  # marks; each of them slows down all operations
 
 
 class Mark(NamedTuple):
@@ -39,6 +41,9 @@ class Mark(NamedTuple):
 
 class Owner(Protocol):
     def note_use(self, mark: Mark) -> None: ...
+
+    def note_escape(self, mark: Mark) -> None:
+        """Its tensor is no longer followed. That counts as a use, too."""
 
     def note_size(self, mark: Mark, size: Any) -> None:
         """The script has asked for a shape, or for a part of one."""
@@ -93,8 +98,9 @@ class Flows:
 
     def mark(self, x: Tensor, mark: Mark) -> None:
         """A tensor with a class of its own cannot be followed."""
-        if type(x) not in (Tensor, self._class):
-            self.use(mark)
+        if type(x) not in (Tensor, self._class) or (
+                not mark.names and len(self._marks) >= _MOST_NAMELESS):
+            self.give_up(mark)
         elif self._owner.is_news(mark):
             self._marks[id(x)] = weakref.ref(x), mark
             watched.set_class(x, Tensor if self.is_hidden else self._class)
@@ -112,6 +118,10 @@ class Flows:
     def use(self, mark: Mark) -> None:
         self._owner.note_use(mark)
         self.unmark_all(lambda x: not self._owner.is_news(x))
+
+    def give_up(self, mark: Mark) -> None:
+        self._owner.note_escape(mark)
+        self.use(mark)
 
     def find_old(self, turn: int, least: int) -> Mark | None:
         """Joins the marks from before this turn, if the script has tensors
@@ -161,11 +171,11 @@ class Flows:
 
     # ---- the script's operations ----
 
-    def _give_up(self, x: Tensor) -> None:
+    def _let_go(self, x: Tensor) -> None:
         marks = self._list_marks([x])
         self.unmark(x)
         for mark in marks:
-            self.use(mark)
+            self.give_up(mark)
 
     def read(self, x: Tensor, function: Callable[[], Any]) -> Any:
         is_of_loop = readings.is_of_loop()
@@ -174,7 +184,7 @@ class Flows:
         if (is_of_loop or readings.is_unwatched()) and self._list_marks([x]):
             with self.hidden():
                 return function()
-        self._give_up(x)
+        self._let_go(x)
         return function()
 
     def operate(self, function: Callable[..., Any], args: Any,
@@ -184,7 +194,7 @@ class Flows:
         is_of_loop = readings.is_of_loop()
         if not (is_of_loop or readings.is_unwatched()):
             for x in tensors:
-                self._give_up(x)
+                self._let_go(x)
             return function(*args, **options)
         outer, self._outputs = self._outputs, []
         self.hide()
@@ -201,7 +211,9 @@ class Flows:
     def _follow(self, function: Callable[..., Any], args: Any, options: Any,
                 tensors: list[Tensor]) -> Any:
         name = getattr(function, "__name__", "")
-        marks = self._list_marks(tensors[name == "copy_":])
+        if name in _OVERWRITES and not is_view(tensors[0]):
+            self.unmark(tensors[0])
+        marks = self._list_marks(tensors[name in _OVERWRITES:])
         versions = _list_versions(tensors)
         result = function(*args, **options)
         outputs = self._outputs or []

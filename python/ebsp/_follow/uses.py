@@ -16,7 +16,7 @@ import weakref
 from collections import Counter
 from dataclasses import dataclass, field
 from functools import partial
-from typing import Any, Callable, Collection, Mapping
+from typing import Any, Callable, Collection, Iterable, Mapping
 
 import torch
 from torch import Tensor
@@ -96,18 +96,20 @@ class Uses:
             weakref.WeakValueDictionary())
         self._shapes_vary = False  # of the mini-batches
         self._has_large_arrays = False  # of NumPy, in them
-        self._has_many_traces = False  # too many to follow them
+        self._has_lost_traces = False
         self._rows = 0
         # What the script has asked of these shapes, and whether it was cached.
         self._sizes: dict[Any, bool] = {}
         self._calls: list[_Call] = []  # under way
         self._turn, self._number = Turn(), 0
-        self._step_began = 0  # with this turn
+        self._first_of_step = 0  # the number of its turn
         self._compares = False  # the values of this turn with earlier ones
         self._n_calls: Counter[str] = Counter()  # in this turn, by name
 
     def begin(self, turn: Turn, keeps: bool) -> None:
         """With `keeps` the values of the turn are cached for later ones."""
+        if turn.watches and not self._turn.watches:  # a new lead
+            self.flows.unmark_all(lambda x: not x.names)
         self._turn, self._number = turn, self._number + 1
         self._compares = turn.watches and (turn.observes or keeps)
         self._n_calls.clear()
@@ -117,18 +119,24 @@ class Uses:
         flows, last, observes = self.flows, self._number, self._turn.observes
         if not observes:
             flows.unmark_all(lambda x: x.turn < last and not x.is_made_up)
-        if old := flows.find_old(last, _FEW_TURNS if observes else _MANY_TURNS):
-            self._has_many_traces |= not old.names
-            flows.use(old)
+        least = _FEW_TURNS if observes else _MANY_TURNS
+        if old := flows.find_old(last, least):
+            flows.give_up(old)
 
     def end_step(self) -> None:
-        self._step_began = self._number + 1
+        self._first_of_step = self._number + 1
+
+    def trace(self, tensors: Iterable[Tensor]) -> None:
+        """They are from the turn in hand, or from an earlier one."""
+        for x in tensors:
+            self.flows.mark(x, self.flows.find(x)
+                            or Mark(frozenset(), self._number, True))
 
     def has_old_traces(self) -> bool:
-        """Whether the script has a tensor, such as a sum of losses, that comes
-        from made-up values of an earlier step."""
-        return self._has_many_traces or bool(
-            self.flows.find_old(self._step_began, 1))
+        """Whether the script may have a tensor, such as a sum of losses, with
+        a trace of an earlier step."""
+        return self._has_lost_traces or bool(
+            self.flows.find_old(self._first_of_step, 1))
 
     @property
     def has_metrics(self) -> bool:
@@ -142,9 +150,12 @@ class Uses:
             self.has_misled = True
             self.on_misleading()
 
+    def note_escape(self, mark: Mark) -> None:
+        self._has_lost_traces |= not mark.names
+
     def is_news(self, mark: Mark) -> bool:
         if not mark.names:
-            return not self._has_many_traces
+            return not self._has_lost_traces
         return not mark.names <= self.used or (mark.is_made_up
                                                and not self.has_misled)
 
@@ -195,7 +206,7 @@ class Uses:
             elif x.layout == torch.strided and not x.is_nested:
                 turn.noted[name] = x.detach().clone()
         if turn.traces and is_made_up and is_tensor:
-            self.flows.mark(x, Mark(frozenset(), self._number, True))
+            self.trace([x])
         if not turn.watches:
             return x
         if is_array(x):

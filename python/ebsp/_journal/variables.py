@@ -88,7 +88,8 @@ class Variables:
         self._temporary = temporary.Temporary(is_temporary)
         self._shapes = {x.shape for x in table.trained if x.numel() > 1}
         # Labels often have the shape of a bias.
-        self._matrices = {x for x in self._shapes if len(x) > 1} or self._shapes
+        self._matrices = {x for x in self._shapes
+                          if len(x) > 1} or self._shapes
         self._unchanged: set[Hashable] = set()
         self._numbers: dict[int, dict[str, Any]] = {}  # by id
         self._views: set[Hashable] = set()
@@ -185,6 +186,13 @@ class Variables:
             self._of_passes = {
                 path for path, (x, version) in now.items() if path not in last
                 or last[path][0] is not x or last[path][1] != version}
+
+    def list_of_passes(self) -> list[Tensor] | None:
+        """The tensors that a state from within a step leaves out, if they are
+        known."""
+        if self._of_passes is None:
+            return None
+        return list(filter(_is_tensor, map(Paths().follow, self._of_passes)))
 
     def _may_be_of_pass(self, path: Path, x: Tensor) -> bool:
         return (not self._is_model(x) if self._of_passes is None

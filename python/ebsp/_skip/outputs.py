@@ -13,6 +13,8 @@ import base64
 import os
 from typing import Any, Iterable, Sequence
 
+from torch import Tensor
+
 from .. import _process, _tree
 from .._follow import readings
 from .._follow.loop import Role
@@ -62,6 +64,7 @@ class Outputs:
         self._weighed: Any = None  # the names and members of that decision
 
         self._has_skipped = False  # while another member led
+        self._has_traced_step = False  # the one in hand, from its beginning
         self.has_made_up_values = False
 
     def save(self) -> dict[str, Any]:
@@ -82,11 +85,17 @@ class Outputs:
         self.has_made_up_values |= self._has_skipped and (
             self._is_used or bool(self._wanted))
 
-    def has_false_tensors(self) -> bool:
-        """Whether the passes that this worker has skipped in earlier steps
-        have left some in its script. No replay makes these true."""
-        return self._has_skipped and (self._has_metrics
-                                      or self._uses.has_old_traces())
+    def trace_step(self, tensors: list[Tensor] | None) -> None:
+        """A step begins, and its mini-batches will change these variables. If
+        they build on the old values, the step cannot be made again."""
+        self._has_traced_step = tensors is not None
+        self._uses.trace(tensors or ())
+
+    def may_have_sums(self) -> bool:
+        """Whether the script carries tensors from step to step that a replay
+        cannot make true after the passes that this worker has skipped."""
+        return self._has_skipped and (self._has_metrics or not (
+            self._has_traced_step) or self._uses.has_old_traces())
 
     @property
     def _shares_rates(self) -> bool:

@@ -117,6 +117,9 @@ class Values:
         loop = self._loop
         if loop.accumulates and self._n_looks < _MOST_LOOKS:
             self._learn_passes()
+        if (loop.accumulates and loop.begins_step and not self._group.leads
+                and self._run.membership.is_live and not loop.wants_split()):
+            loop.outputs.trace_step(self._variables.list_of_passes())
         self._journal.begin_turn(loop.batch)
         if loop.batch == 0:
             own = digest([Generators().describe_seeds(),
@@ -192,7 +195,8 @@ class Values:
         saved = left.variables if left else self._save_variables(
             self._loop.accumulates and (self.is_within_step
                                         or self._journal.is_in_turn))
-        if saved["spared"] and not self.is_within_step:  # see Succession
+        # A successor has traced what is spared, but not its false numbers.
+        if saved["tensors"] if self.succession.is_misled else saved["spared"]:
             group.judge(_abi.REPORT_SAME, _SUMS)
         if self.succession.has_lead_part and self._variables.has_copies(saved):
             group.keep_lead()
