@@ -28,7 +28,8 @@ struct slot_newcomer {
     int64_t paid_ns;   /* when its state last came fast enough; 0: not yet */
     double paid_bytes; /* that were sent until then */
     int64_t flow_ns; /* when its first sum was seen to travel; 0: it was not */
-    double hopeless_rate; /* of that sum, if it cannot pay; or 0 */
+    double hopeless_rate;   /* of that sum, if it cannot pay; or 0 */
+    bool has_only_received; /* in its first step; it then has a second */
 };
 
 /* This is for lateness.c. */

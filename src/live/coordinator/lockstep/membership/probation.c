@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A member that enters with a state is on probation until its first step.  It
- * has nothing that the others lack, so they go on without it as soon as waiting
- * for it no longer pays. */
+/* A member that enters with a state is on probation until its first exchange.
+ * It has nothing that the others lack, so they go on without it as soon as
+ * waiting for it no longer pays. */
 #include "base/clock.h"
 #include "base/str.h"
 #include "live/coordinator/lockstep/lockstep.h"
@@ -142,17 +142,32 @@ brings_slowest_link(const struct worker_slot *w)
     return routes_find_bottleneck(w) == w;
 }
 
-/* The lead's wait includes the time in which the newcomer loads its state, and
- * a sum also trickles during a slow backward pass.  So the shorter counts. */
-static double
-time_first_exchange(const struct worker_slot *w)
+/* A wait may include the time in which the newcomer loads its state, and a sum
+ * also trickles during a slow backward pass.  So the shorter counts. */
+static void
+judge_exchange(struct worker_slot *w, int64_t waited_ns)
 {
     const struct coordinator *co = w->coordinator;
+    struct slot_newcomer *n = &w->lockstep->newcomer;
+    int64_t seen_ns = deadline_get_elapsed(co, n->flow_ns, clock_now_ns());
 
-    return fmin(clock_seconds(co->slot[co->lead].lockstep->routes.moving_ns),
-                UNSEEN_S +
-                    clock_seconds(deadline_get_elapsed(
-                        co, w->lockstep->newcomer.flow_ns, clock_now_ns())));
+    n->hopeless_rate = 0;
+    if (n->flow_ns && w->rank != co->lead && brings_slowest_link(w))
+        n->hopeless_rate = admission_judge_exchange(
+            w,
+            fmin(clock_seconds(waited_ns), UNSEEN_S + clock_seconds(seen_ns)));
+}
+
+/* Nobody waits for the sum of a member without samples, so that travels while
+ * the others make their next step. */
+static bool
+only_receives(const struct worker_slot *w)
+{
+    const struct slot_lockstep *s = w->lockstep;
+
+    return s->membership == MEMBER_ON_PROBATION && s->is_newcomer &&
+           w->rank != w->coordinator->lead && s->call.samples == 0 &&
+           !s->newcomer.has_only_received;
 }
 
 /* The policy would hear of this exchange only at the end of the next. */
@@ -160,18 +175,15 @@ void
 probation_count_step(struct coordinator *co)
 {
     EACH_MEMBER (w, co) {
-        struct slot_newcomer *n = &w->lockstep->newcomer;
-
-        n->hopeless_rate = 0;
-        if (n->flow_ns && w->rank != co->lead && brings_slowest_link(w))
-            n->hopeless_rate =
-                admission_judge_exchange(w, time_first_exchange(w));
-        n->flow_ns = 0;
+        judge_exchange(w, co->slot[co->lead].lockstep->routes.moving_ns);
+        w->lockstep->newcomer.flow_ns = 0;
     }
     EACH_MEMBER (w, co) {
         if (w->lockstep->newcomer.hopeless_rate > 0 &&
             admission_may_let_go(w)) {
             co->lockstep->has_changed = true;
+        } else if (only_receives(w)) {
+            w->lockstep->newcomer.has_only_received = true;
         } else {
             member_set_state(w, MEMBER_ACTIVE);
             w->lockstep->rank.n_let_go = 0;
@@ -207,10 +219,13 @@ probation_check(struct coordinator *co)
             continue;
         if (s->is_newcomer && !awaits_state(w))
             watch_sum(w, clock_now_ns());
-        if (s->has_called)
-            continue;
-        if (s->newcomer.hopeless_rate > 0 && admission_may_let_go(w))
+        if (s->has_called && s->newcomer.has_only_received)
+            judge_exchange(w, lockstep_get_transfer(w));
+        if (s->newcomer.hopeless_rate > 0 && admission_may_let_go(w) &&
+            (!s->has_called || s->newcomer.has_only_received))
             blame_link(w);
+        else if (s->has_called)
+            continue;
         else if (awaits_state(w) &&
                  w->lockstep->blobs.offer.stage == OFFER_SENDING)
             check_transfer(w, clock_now_ns());
