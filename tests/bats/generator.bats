@@ -42,7 +42,7 @@ generate() {
 @test "a run that cannot go back outlives a lead that had all passes of a step" {
     local seed=25 # whose fault comes in the second epoch
     generate line=no_line step=accumulated precision=float16 epochs=unfreeze fault=lead_lost \
-        shares=one_sample
+        sampler=drop_last shares=one_sample
     [[ $output == *"because samples were left out"* ]]
 }
 
