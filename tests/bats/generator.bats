@@ -47,6 +47,13 @@ generate() {
 }
 
 # bats test_tags=extra
+@test "a sum in a tensor outlives a lead that is lost before any pass was skipped" {
+    local seed=31 # whose fault comes in the second step
+    generate line=no_line step=accumulated reading=tensor metric=running_loss fault=lead_lost
+    [[ $output == *"seed 31: right, and"* ]]
+}
+
+# bats test_tags=extra
 @test "the generator holds a run for a newcomer" {
     generate chance=dropout fault=newcomer
     [[ $output == *"seed 1: the same samples, and"* ]]

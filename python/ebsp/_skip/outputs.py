@@ -64,7 +64,7 @@ class Outputs:
         self._weighed: Any = None  # the names and members of that decision
 
         self._has_skipped = False  # while another member led
-        self._has_traced_step = False  # the one in hand, from its beginning
+        self._has_missed_step = False  # see trace_step
         self.has_made_up_values = False
 
     def save(self) -> dict[str, Any]:
@@ -86,16 +86,17 @@ class Outputs:
             self._is_used or bool(self._wanted))
 
     def trace_step(self, tensors: list[Tensor] | None) -> None:
-        """A step begins, and its mini-batches will change these variables. If
-        they build on the old values, the step cannot be made again."""
-        self._has_traced_step = tensors is not None
+        """A step begins, and its mini-batches will change these variables, if
+        they are known. A step that builds on their old values cannot be made
+        again."""
+        self._has_missed_step = tensors is None
         self._uses.trace(tensors or ())
 
     def may_have_sums(self) -> bool:
         """Whether the script carries tensors from step to step that a replay
-        cannot make true after the passes that this worker has skipped."""
-        return self._has_skipped and (self._has_metrics or not (
-            self._has_traced_step) or self._uses.has_old_traces())
+        cannot make true without the lead."""
+        return (self._has_metrics or self._has_missed_step
+                or self._uses.has_old_traces())
 
     @property
     def _shares_rates(self) -> bool:

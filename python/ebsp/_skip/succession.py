@@ -95,7 +95,8 @@ class Succession:
         if self.is_misled and self._loop.roll_call.awaits_lead:
             return ("the lead was lost between two steps, and this worker's "
                     "script lacks its losses")
-        if self.is_misled and self._loop.outputs.may_have_sums():
+        if (self.is_misled or not self._loop.splits) and (
+                self._loop.outputs.may_have_sums()):
             return ("only the lost lead had the right sums in the tensors of "
                     "this worker's script")
         if (self.has_missed_lead_part and self._run.metadata.lead_has_copies

@@ -196,7 +196,8 @@ class Values:
             self._loop.accumulates and (self.is_within_step
                                         or self._journal.is_in_turn))
         # A successor has traced what is spared, but not its false numbers.
-        if saved["tensors"] if self.succession.is_misled else saved["spared"]:
+        if (saved["spared"] and not self.is_within_step
+                or saved["tensors"] and self.succession.is_misled):
             group.judge(_abi.REPORT_SAME, _SUMS)
         if self.succession.has_lead_part and self._variables.has_copies(saved):
             group.keep_lead()
