@@ -13,7 +13,8 @@ import sys
 import weakref
 from inspect import CO_OPTIMIZED
 from itertools import compress
-from types import BuiltinFunctionType, FrameType, ModuleType
+from types import (BuiltinFunctionType, CellType, FrameType, FunctionType,
+                   ModuleType)
 from typing import Any, Callable, Iterator
 
 from .._script import keeps_locals
@@ -24,6 +25,9 @@ HAS_VIEWS = sys.version_info >= (3, 13)
 
 # With more classes, a search for their referrers is slower than a plain one.
 _FEW_CLASSES = 32
+# Most objects have these classes, and no search is for them.
+_COMMON = {dict, tuple, list, set, FunctionType, CellType, weakref.ref,
+           BuiltinFunctionType}
 _FEW_FROZEN = 1000  # Python 3.12 itself freezes some hundred objects
 _FINALIZERS, _CHILDREN = "_exitfunc", "_run_finalizers"
 
@@ -44,6 +48,7 @@ def thawed() -> Iterator[None]:
 def _read_heap() -> tuple[list[Any], list[type]]:
     with thawed():
         objects = gc.get_objects()
+    objects = [x for x in objects if type(x) not in _COMMON]
     return objects, list(map(type, objects))
 
 
@@ -77,7 +82,7 @@ def find_instances(base: type) -> list[Any]:
     kinds = [base]
     for kind in kinds:
         kinds += type.__subclasses__(kind)
-    if len(kinds) > _FEW_CLASSES:
+    if len(kinds) > _FEW_CLASSES or _list_heap is not _read_heap:
         return find_objects(lambda kind: issubclass(kind, base))
     with thawed():
         return [x for x in gc.get_referrers(*kinds) if type(x) in kinds]
