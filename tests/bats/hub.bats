@@ -171,6 +171,20 @@ count() { grep -c "$1" requestsown || true; }
     HF_TOKEN_PATH=$PWD/home/token HF_ENDPOINT=$url/gated start 0
 }
 
+@test "the hub's own command gives the token of a profile, and renews one that expires" {
+    mkdir -p bin cache/huggingface
+    printf '#!/bin/sh\n[ "$*" = "auth token" ] && cat token\n' >bin/hf
+    chmod +x bin/hf
+    export PATH=$PWD/bin:$PATH HF_ENDPOINT=$url/gated
+    HF_PROFILE=work start 5
+    stderr_has 'gives no token for HF_PROFILE'
+    echo secret >token
+    HF_PROFILE=work HF_TOKEN=other start 0
+    rm -r "$cached"
+    echo hf_oauth_expired >cache/huggingface/token
+    start 0
+}
+
 @test "a damaged login and a web page in place of the commit bar no model" {
     mkdir -p cache/huggingface/token
     mv "$files" them/blobs/resolve/main

@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "base/os/subprocess.h"
 
+#include "base/buf.h"
 #include "base/err.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <stdint.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -71,4 +73,28 @@ subprocess_wait(pid_t pid)
     while (pid > 0 && waitpid(pid, &status, 0) < 0 && errno == EINTR)
         continue;
     return status;
+}
+
+bool
+subprocess_read(const char *const *argv, struct buf *to)
+{
+    char bytes[4096];
+    ssize_t n;
+    pid_t pid;
+    int fd[2];
+
+    if (pipe2(fd, O_CLOEXEC) != 0)
+        return false;
+    pid = subprocess_fork(SIGKILL);
+    if (pid == 0) {
+        int none = open("/dev/null", O_RDWR | O_CLOEXEC);
+
+        subprocess_exec(*argv, argv, none, fd[1], none);
+        _exit(EXIT_FAILURE);
+    }
+    close(fd[1]);
+    while (!to->bad && (n = read(fd[0], bytes, sizeof bytes)) > 0)
+        buf_add(to, bytes, (size_t)n);
+    close(fd[0]);
+    return subprocess_wait(pid) == 0 && !to->bad;
 }

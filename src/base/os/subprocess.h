@@ -7,6 +7,8 @@
 #include <signal.h>
 #include <sys/types.h>
 
+struct buf;
+
 /* Like fork, with these differences.  The child gets `death_signal`, with its
  * default action, when the calling thread ends, and it exits at once if the
  * parent has died already; with 0 it lives on.  It inherits no buffered output.
@@ -21,6 +23,9 @@ bool subprocess_redirect(int fd, int stream);
 void subprocess_exec(const char *file, const char *const *argv, int in, int out,
                      int errors);
 
+/* Runs a program, and appends its output to `to`.  Its errors are discarded.
+ * Returns whether it has succeeded. */
+bool subprocess_read(const char *const *argv, struct buf *to);
 /* Waits for the end of the child, and returns its status as waitpid gives it.
  * If there is no such child, it returns -1, which is neither WIFEXITED nor
  * WIFSIGNALED.  So the result of a failed subprocess_fork may be passed. */

@@ -5,6 +5,7 @@
 #include "base/err.h"
 #include "base/fs.h"
 #include "base/mem.h"
+#include "base/os/subprocess.h"
 #include "data/fetch/hub/hub_impl.h"
 
 #include <ctype.h>
@@ -14,6 +15,7 @@
 
 #define ENDPOINT  "https://huggingface.co"
 #define MAX_TOKEN ((size_t)1 << 16) /* bytes */
+#define EXPIRING  "hf_oauth_"       /* begins the token of a browser login */
 
 /* The first of two variables that has a value, or NULL.  `older` may be NULL.
  */
@@ -72,6 +74,38 @@ set_token(struct hub_account *a, const char *text, const char *from,
     return a->token || n == 0 ? 0 : err_nomem(err);
 }
 
+/* The hub's own command knows its profiles, and renews a token.  The text stays
+ * as it is if that fails. */
+static bool
+ask_hf(struct buf *text)
+{
+    struct buf said = BUF_INIT(MAX_TOKEN);
+    bool has_said =
+        subprocess_read((const char *[]){"hf", "auth", "token", NULL}, &said);
+
+    if (has_said) {
+        buf_clear(text);
+        buf_add(text, said.data, said.len);
+    }
+    buf_release(&said);
+    return has_said;
+}
+
+static int
+read_token(const char *path, struct buf *text, struct err *err)
+{
+    if (get_variable("HF_PROFILE", NULL))
+        return ask_hf(text) ? 0
+                            : err_set(err, ERR_CONFIG,
+                                      "\"hf auth token\" gives no token for "
+                                      "HF_PROFILE");
+    if (fs_exists(path) && fs_read_regular(path, text, err) != 0)
+        return -1;
+    if (text->len > 0 && strncmp(text->data, EXPIRING, strlen(EXPIRING)) == 0)
+        (void)ask_hf(text);
+    return 0;
+}
+
 /* Public models need no login, so one that cannot be read is no error. */
 static int
 read_login(struct hub_account *a, void (*say)(const char *text),
@@ -80,10 +114,8 @@ read_login(struct hub_account *a, void (*say)(const char *text),
     char *path = find_path(get_variable("HF_TOKEN_PATH", NULL), "token");
     struct buf text = BUF_INIT(MAX_TOKEN);
     struct err why = ERR_INIT;
-    int r = path ? 0 : err_nomem(&why);
+    int r = path ? read_token(path, &text, &why) : err_nomem(&why);
 
-    if (path && fs_exists(path))
-        r = fs_read_regular(path, &text, &why);
     if (r == 0 && text.len > 0)
         r = set_token(a, text.data, path, &why);
     if (r != 0 && why.code != ERR_NOMEM) {
@@ -123,7 +155,7 @@ hub_account_read(struct hub_account *a, void (*say)(const char *text),
     a->endpoint = mem_printf("%.*s", (int)n, endpoint);
     if (!a->endpoint)
         return err_nomem(err);
-    if (token)
+    if (token && !get_variable("HF_PROFILE", NULL))
         return set_token(a, token, "HF_TOKEN", err);
     return is_true(getenv("HF_HUB_DISABLE_IMPLICIT_TOKEN"))
                ? 0
