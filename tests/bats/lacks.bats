@@ -121,13 +121,17 @@ open("model", "w")' --send data/ --send ../sets --send ~/weights --send linked -
     python=$(newest_python) || skip "needs: the newest PyTorch, which tests/newest-python installs"
     hosts="127.0.0.1 python=$python"
     unset HF_HOME HF_HUB_CACHE
-    mkdir -p "$HOME/$model"/{refs,blobs,snapshots/1}
+    mkdir -p "$HOME/$model"/{refs,blobs,snapshots/1,../blobs/ab}
     printf 1 >"$HOME/$model/refs/main"
-    touch "$HOME/$model/blobs/f"
+    touch "$HOME/$model"/../blobs/{.huggingface-shared-blobs,ab/abc}
+    ln -s ../../blobs/ab/abc "$HOME/$model/blobs/f"
     ln -s ../../blobs/f "$HOME/$model/snapshots/1/config.json"
     code='import huggingface_hub as hub; open(hub.hf_hub_download("ada/net", "config.json"))'
     runs 1 "$code" --env HF_HUB_OFFLINE=1
     stderr_has "127.0.0.1 cannot download ada/net from the hub"
-    stderr_has "add: --send ~/$model --env HF_HUB_OFFLINE=1"
+    stderr_has "add: --send ~/$model"$'\n'
     runs 0 "$code" --send "$HOME/$model" --env HF_HUB_OFFLINE=1
+    [[ $stderr != *'target of the link'* && -z $(find -L "$there/.cache" -type l) ]]
+    runs 1 "${code/config/other}" --send "$HOME/$model" --env HF_HUB_OFFLINE=1
+    stderr_has 'from the hub. Download all of it on this machine first'
 }

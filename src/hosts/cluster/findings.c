@@ -19,6 +19,7 @@
 
 #define MAX_KEYS 4096 /* of `versions`, and of `said` */
 #define MAX_TEXT 1000
+#define OFFLINE  "HF_HUB_OFFLINE"
 
 static __attribute__((format(printf, 3, 4))) void
 say(const struct findings *f, bool is_warning, const char *fmt, ...)
@@ -127,38 +128,82 @@ name_option(const struct findings *f)
     return f->options->send ? "--send" : "--send . --send";
 }
 
-static const char *
-name_hub_cache(void)
+static bool
+is_sent(const struct findings *f, const char *path)
 {
-    if (getenv("HF_HUB_CACHE"))
-        return "--env HF_HUB_CACHE";
-    return getenv("HF_HOME") ? "--env HF_HOME" : NULL;
+    const char *const *sent = f->options->send;
+    char *inside = NULL;
+
+    for (; sent && *sent && !inside; sent++)
+        inside = cluster_find_inside(*sent, path);
+    mem_free(inside);
+    return inside != NULL;
+}
+
+static bool
+has_env(const struct findings *f, const char *name)
+{
+    for (const char **word = f->program->env; word && *word; word++)
+        if (strcspn(*word, "=") == strlen(name) &&
+            strncmp(*word, name, strlen(name)) == 0)
+            return true;
+    return false;
+}
+
+/* The first row whose variable is set says where the hub's cache is. */
+static const struct hub_cache {
+    const char *variable, *below;
+} hub_caches[] = {{"HF_HUB_CACHE", ""},
+                  {"HF_HOME", "/hub"},
+                  {"HOME", "/.cache/huggingface/hub"}};
+
+static void
+add_hub_options(const struct findings *f, const char *folder, struct buf *to)
+{
+    const struct hub_cache *c = hub_caches;
+    const struct hub_cache *home = c + ARRAY_LEN(hub_caches) - 1;
+    const char *top;
+    char path[PATH_MAX];
+
+    while (!(top = getenv(c->variable)) && c < home)
+        c++;
+    (void)str_printf(path, sizeof path, "%s%s/%s", top ? top : "", c->below,
+                     folder);
+    if (!is_sent(f, path))
+        buf_addf(to, " %s %s%s%s/%s", name_option(f), c == home ? "~" : "$",
+                 c == home ? "" : c->variable, c->below, folder);
+    if (!has_env(f, OFFLINE))
+        buf_adds(to, " --env " OFFLINE "=1");
+    if (c != home && !has_env(f, c->variable))
+        buf_addf(to, " --env %s", c->variable);
 }
 
 static void
 take_model(struct findings *f, const char *host, char *folder)
 {
-    const char *name = strsep(&folder, " "), *option = name_hub_cache();
+    const char *name = strsep(&folder, " ");
+    struct buf options = BUF_INIT(MAX_TEXT);
 
     if (!folder || !is_new(f, "lack", host))
         return;
-    say(f, true,
-        "%s cannot download %s from the hub. Once this machine has it, add: "
-        "%s %s/%s --env HF_HUB_OFFLINE=1%s%s",
-        host, name, name_option(f),
-        getenv("HF_HUB_CACHE") ? "$HF_HUB_CACHE"
-        : option               ? "$HF_HOME/hub"
-                               : "~/.cache/huggingface/hub",
-        folder, option ? " " : "", option ? option : "");
+    add_hub_options(f, folder, &options);
+    say(f, true, "%s cannot download %s from the hub. %s%s", host, name,
+        options.len > 0 ? "Once this machine has it, add:"
+                        : "Download all of it on this machine first",
+        options.len > 0 ? options.data : "");
+    buf_release(&options);
 }
 
+/* Without a wait for the hub, the host's copy has lacked a file. */
 static void
 take_cached(struct findings *f, const char *host, char *words)
 {
-    if (is_new(f, "cached", host))
+    if (has_env(f, OFFLINE))
+        take_model(f, host, words);
+    else if (is_new(f, "cached", host))
         say(f, true,
             "%s cannot reach the hub, and tries for minutes before it takes "
-            "its own copy of %s; --env HF_HUB_OFFLINE=1 spares that wait",
+            "its own copy of %s; --env " OFFLINE "=1 spares that wait",
             host, strsep(&words, " "));
 }
 
@@ -196,18 +241,6 @@ measure_folder(const struct program *p, const char *path, bool is_folder)
     n = inside || !strcmp(parent, "~") ? strlen(path) : strlen(parent);
     mem_free(inside);
     return n;
-}
-
-static bool
-is_sent(const struct findings *f, const char *path)
-{
-    const char *const *sent = f->options->send;
-    char *inside = NULL;
-
-    for (; sent && *sent && !inside; sent++)
-        inside = cluster_find_inside(*sent, path);
-    mem_free(inside);
-    return inside != NULL;
 }
 
 /* An absolute path in the command moves into the copy (job/env/copy.h).

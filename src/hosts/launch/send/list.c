@@ -110,6 +110,36 @@ is_invitation(const char *path, const struct stat *st)
     return is_one;
 }
 
+/* The cache of the Hugging Face hub keeps large files in a store beside the
+ * folders of its models, as STORE/XX/HASH. */
+static bool
+is_in_hub_store(const char *real)
+{
+    const char *end = memrchr(real, '/', (size_t)(strrchr(real, '/') - real));
+
+    return end &&
+           has_file(real, (size_t)(end - real), ".huggingface-shared-blobs");
+}
+
+/* Such a link in a model's folder "blobs" is sent as the file itself. */
+static bool
+find_hub_blob(const char *path, char real[PATH_MAX])
+{
+    return strstr(path, "/blobs/") && realpath(path, real) &&
+           is_in_hub_store(real);
+}
+
+char *
+send_get_source(const char *dir, const char *name)
+{
+    char real[PATH_MAX], *path = mem_printf("%s/%s", dir, name);
+
+    if (!path || !find_hub_blob(path, real))
+        return path;
+    mem_free(path);
+    return mem_strdup(real);
+}
+
 /* An absolute link from one of several folders into another would lead nowhere
  * on a host. */
 static void
@@ -162,7 +192,7 @@ add_name(struct listing *l, const char *dir, const char *name, bool is_whole,
          struct err *err)
 {
     int len = (int)strlen(name) - (name[strlen(name) - 1] == '/');
-    char path[PATH_MAX];
+    char path[PATH_MAX], real[PATH_MAX];
     struct stat st;
 
     if (!str_printf(path, sizeof path, "%s/%.*s", dir, len, name))
@@ -173,6 +203,9 @@ add_name(struct listing *l, const char *dir, const char *name, bool is_whole,
     if (lstat(path, &st) != 0) /* git lists tracked files that were deleted */
         return errno == ENOENT || errno == ENOTDIR ? 0
                                                    : err_errno(err, "%s", path);
+    if (S_ISLNK(st.st_mode) && find_hub_blob(path, real) &&
+        !find_holder(l, real) && stat(real, &st) != 0)
+        return err_errno(err, "%s", real);
     if (S_ISDIR(st.st_mode) && fs_has(path, ".git"))
         return add_folder(l, path, err);
     if (S_ISDIR(st.st_mode))
@@ -331,7 +364,8 @@ name_outer_targets(const struct listing *l, struct send_names *to)
         if (!f->target ||
             !str_printf(link, sizeof link, "%s/%s", l->dir, f->name) ||
             !realpath(link, target) ||
-            (*f->target != '/' && find_holder(l, target)))
+            (*f->target != '/' &&
+             (find_holder(l, target) || is_in_hub_store(target))))
             continue;
         (void)str_printf(link, sizeof link, "the target of the link %s",
                          f->name);
@@ -344,7 +378,7 @@ name_outer_targets(const struct listing *l, struct send_names *to)
 static int
 hash_file(const char *dir, struct send_file *f, struct err *err)
 {
-    char *path = mem_printf("%s/%s", dir, f->name);
+    char *path = send_get_source(dir, f->name);
     int r = path ? send_hash_content(AT_FDCWD, path, f, err) : err_nomem(err);
 
     mem_free(path);

@@ -125,6 +125,9 @@ struct send_paths {
 int send_list(const struct send_paths *paths,
               const struct send_outputs *outputs, struct send_limit limit,
               struct buf *to, struct send_names *left_out, struct err *err);
+/* Returns the path from which a listed file is read; free it with mem_free.
+ * NULL: out of memory. */
+char *send_get_source(const char *dir, const char *name);
 /* Is the folder, the first n bytes of `path`, made by a tool for this machine
  * only?  Such are run directories, the folders of benchmarks, and environments
  * of Python. */

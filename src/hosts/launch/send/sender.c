@@ -50,7 +50,7 @@ static int
 send_file(struct sender *s, const char *dir, const struct send_file *f,
           struct err *err)
 {
-    char *path = mem_printf("%s/%s", dir, f->name);
+    char *path = send_get_source(dir, f->name);
     int r = path ? send_read_content(AT_FDCWD, path, send_block, s, err)
                  : err_nomem(err);
 
