@@ -151,9 +151,9 @@ run_installer(const char *const *arg, int *status, struct err *err)
 static int
 give_environment(const char *const *arg, int *status, struct err *err)
 {
-    const struct environment_task t = {arg[0], arg[1], arg[2]};
+    const struct environment_task t = {arg[0], arg[1], arg[2], arg[3]};
 
-    return environment_run_giver(&t, arg + 3, status, err);
+    return environment_run_giver(&t, arg + 4, status, err);
 }
 
 static int
@@ -201,7 +201,7 @@ static const struct role {
     {"--send", 2, run_sender},           {"--receive", 0, run_receiver},
     {"--fetch", 6, run_fetcher},         {"--give", 0, run_giver},
     {"--install", 4, run_installer},     {"--has-client", 0, greet_with_client},
-    {"--give-env", 4, give_environment}, {"--take-env", 0, take_environment},
+    {"--give-env", 5, give_environment}, {"--take-env", 0, take_environment},
     {"--hashes", 0, print_hashes},
 };
 

@@ -32,12 +32,19 @@ on_host() {
         --send-env "${@:3}" -- sh -ec "$2; exec ./client epochs=1" ||
         { echo "$stderr" && return 1; }
 }
-# has_card DRIVER CAPABILITY BUILD: only that build of PyTorch works on it.
-has_card() {
-    printf '#!/bin/sh\necho "%s, %s"\n' "$1" "$2" >"$sshd_dir/bin/nvidia-smi"
+# has_smi STATUS LINE...
+has_smi() {
+    printf '%s\n' "${@:2}" >"$home/smi"
+    printf '#!/bin/sh\ncat ~/smi\nexit %s\n' "$1" >"$sshd_dir/bin/nvidia-smi"
     chmod +x "$sshd_dir/bin/nvidia-smi"
-    echo "$3" >"$home/card"
 }
+# has_cards CUDA BUILDS...: its driver runs that, and each card only these builds of PyTorch.
+has_cards() {
+    local builds=("${@:2}")
+    has_smi 0 "CUDA Version : $1" "${builds[@]/#/    Product Name : }"
+    printf '%s\n' "${builds[@]}" >"$home/card"
+}
+errors_say() { [[ $(tr -s ' |\n' ' ' <<<"$stderr") == *"$1"* ]] || ! echo "$stderr"; }
 
 # bats test_tags=extra
 @test "a PyTorch that is too old is not installed" {
@@ -97,10 +104,71 @@ has_card() {
     done
     wheel index alpha 1.0 && wheel index alpha 2.0
     pip_in venv install alpha==1.0 torch==9.0+cu130
-    has_card 580.65.06 6.1 'cu130 cu124'
+    has_cards 12.4 'cu130 cu124'
     on_host 0 'torch; nvidia-blas; alpha'
     stdout_has $'torch 9.0+cu124\nnvidia-blas 124\nalpha 1.0'
-    stderr_has 'PyTorch 9.0 (cu124) comes from its index'
+    stderr_has 'PyTorch 9.0 (cu124) comes from an index'
+}
+
+# bats test_tags=extra
+@test "a card without a build gets a remedy that exists, before any other package" {
+    wheel index torch 9.0+cu132 && wheel index torch 9.0+cu134 && wheel index alpha 1.0
+    pip_in venv install alpha torch==9.0+cu132
+    has_smi 18 'Failed to initialize NVML: Driver/library version mismatch'
+    on_host 3 true
+    errors_say 'version mismatch nvidia-smi cannot tell its cards: restart the host'
+    has_cards 12.8 cu126
+    on_host 3 true
+    errors_say 'update its driver, which is too old for cu132, cu134, or install an older PyTorch'
+    has_cards 13.0 cu132 cu126
+    on_host 3 true
+    errors_say 'card 1: no kernel image is available'
+    errors_say 'name its other cards with gpu_groups='
+    [ -z "$(find "$home" -name 'alpha*')" ]
+    on_host 0 'torch; alpha' --env CUDA_VISIBLE_DEVICES=0,1 --hosts '127.0.0.1 gpu_groups=0'
+    stdout_has $'torch 9.0+cu132\nalpha 1.0'
+}
+
+# bats test_tags=extra
+@test "the cards of AMD and Intel get their builds, with the libraries of these" {
+    wheel index torch 9.0 && wheel index torch 9.0+xpu
+    wheel index torch 9.0+rocm7.2 && wheel index torch 9.0+rocm10.1 'rocm[libraries]'
+    mkdir rocm-10.1 && wheel rocm-10.1 rocm 10.1
+    printf '[build-system]\nrequires = []\nbuild-backend = "own"\nbackend-path = ["."]\n' \
+        >rocm-10.1/pyproject.toml
+    printf 'import shutil\ndef build_wheel(to, *_):\n    shutil.copy(name := "%s", to)\n    return name\n' \
+        rocm-10.1-py3-none-any.whl >rocm-10.1/own.py
+    tar czf index/rocm-10.1.tar.gz rocm-10.1
+    pip_in venv install 'torch===9.0'
+    echo rocm7.2 rocm10.1 xpu >"$home/card"
+    on_host 0 'torch; rocm' --env HIP_VISIBLE_DEVICES=0
+    stdout_has $'torch 9.0+rocm10.1\nrocm 10.1'
+    on_host 0 torch --env ZE_AFFINITY_MASK=0
+    stdout_has 'torch 9.0+xpu'
+}
+
+# bats test_tags=extra
+@test "neither a dead index nor the host's constraints keep it from its packages" {
+    wheel index alpha 1.0 && wheel index pip 1.0 && wheel index zeta 1.0 && wheel private secret 1.0
+    pip_in venv install alpha secret zeta
+    mkdir "$home/simple"
+    echo 'alpha==2.0' >"$home/constraints"
+    printf '[global]\nindex-url = file://%s\nextra-index-url = %s\nfind-links = %s\nconstraint = %s\n' \
+        "$home/simple" "https://127.0.0.1:$sshd_port" "$PWD/index" "$home/constraints" \
+        >"$home/.config/pip/pip.conf"
+    on_host 0 'alpha; secret; zeta'
+    stderr_has $'does not give: secret\n'
+}
+
+# bats test_tags=extra
+@test "what another environment of the host has is not sent" {
+    wheel private alpha 1.0 && wheel private beta 1.0 && wheel private beta 2.0
+    pip_in venv install alpha beta==2.0
+    /usr/bin/python3 -m venv --without-pip "$home/ml"
+    pip_in "$home/ml" install alpha beta==1.0
+    on_host 0 'alpha; beta'
+    stdout_has $'alpha 1.0\nbeta 2.0'
+    stderr_has $'does not give: beta\n'
 }
 
 # bats test_tags=extra
@@ -111,7 +179,7 @@ has_card() {
     /usr/bin/python3 -m venv --without-pip "$home/ml"
     pip_in "$home/ml" install torch==9.0+cu126 other
     find "$home/ml" -type f -printf '%p %s %T@\n' | sort >before
-    has_card 550.1 8.6 cu126
+    has_cards 12.4 cu126
     on_host 0 'torch; nvidia-blas; [ ! -e "$(dirname "$(command -v torch)")/other" ]'
     stdout_has $'torch 9.0+cu126\nnvidia-blas 126'
     stderr_has 'comes from ~/ml/lib/'
@@ -174,7 +242,7 @@ has_card() {
 # bats test_tags=extra
 @test "after a failure the finished packages stay, and a half installed one is replaced" {
     local site
-    wheel private alpha 1.0 && wheel private torch 9.0 && wheel index torch 9.0
+    wheel private alpha 1.0 && wheel private torch 9.0 alpha && wheel index torch 9.0 alpha
     wheel private beta 1.0 torch
     pip_in venv install alpha beta
     echo broken >index/beta-1.0-py3-none-any.whl

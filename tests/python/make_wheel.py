@@ -2,7 +2,8 @@
 """usage: make_wheel.py FOLDER NAME VERSION [REQUIREMENT...]
 
 Writes the wheel of a made-up package. Its command NAME prints its version.
-A "torch" pretends to have a card if its build is in the file ~/card.
+A "torch" pretends to have a card for each line of the file ~/card, and to work
+on those that name its build.
 """
 import sys
 import zipfile
@@ -14,12 +15,17 @@ def main():
 """
 TORCH = """
 import os, types
-def ones(*args, **options):
-    with open(os.path.expanduser("~/card")) as card:
-        if __version__.partition("+")[2] not in card.read().split():
-            raise RuntimeError("no kernel image is available")
+def list_cards():
+    with open(os.path.expanduser("~/card")) as file:
+        cards = list(file)
+    visible = os.getenv("CUDA_VISIBLE_DEVICES")
+    return [cards[int(x)] for x in visible.split(",")] if visible else cards
+def ones(*shape, device):
+    builds = list_cards()[int(device[-1])].split()
+    if __version__.partition("+")[2] not in builds:
+        raise RuntimeError("no kernel image is available")
     raise RuntimeError("out of memory")
-cuda = types.SimpleNamespace(device_count=lambda: 1)
+cuda = xpu = types.SimpleNamespace(device_count=lambda: len(list_cards()))
 """
 
 

@@ -2,6 +2,7 @@
 """Main memory that a GPU can copy while the host goes on."""
 from __future__ import annotations
 
+import os
 from collections import deque
 from typing import Any, Callable, Iterator, NamedTuple
 
@@ -15,6 +16,8 @@ from .vector import Vectors
 _MOST_BYTES = 16 << 20  # of a ring
 _N_PARTS = 4  # a copy takes at most one of so many parts of it
 _ALIGNMENT = 64
+# WSL has so little pinned memory that a vector may leave none to the script.
+_IS_SCARCE = os.path.exists("/dev/dxg")
 _cuda: Any = torch.cuda
 
 
@@ -35,7 +38,7 @@ def register(client: Vectors, vector: Tensor, flags: int, device: torch.device,
     """Returns whether the device can copy a vector directly. That is pinned
     once for all devices, and until the client gives it up."""
     address = vector.data_ptr()
-    if not client.may_pin(address):
+    if _IS_SCARCE or not client.may_pin(address):
         return False
     known = client.pinned.get(address)
     if not isinstance(known, _Registration):

@@ -1,118 +1,114 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Which builds of PyTorch fit the cards of this host.
+"""Which builds of PyTorch, such as "cu126", fit the cards of this host.
 
-A table puts the builds in order, because each is a download of gigabytes. A
-test on the card decides. The build "" is the one that an index gives for a
-version without a suffix.
+The indexes tell which builds a release has. The driver rules out some of them,
+because each is a download of gigabytes. A test on the cards decides.
 """
 from __future__ import annotations
 
-import contextlib
 import os
 import re
+import shutil
 import subprocess
-from pathlib import Path
-from typing import NamedTuple
+from typing import Iterable, NamedTuple
+
+from . import user
 
 INDEX = "https://download.pytorch.org/whl/"
 
-_CUDA_BUILDS = ("cu134", "cu132", "cu130", "cu129", "cu128", "cu126", "cu124",
-                "cu121", "cu118")
-
-
-class _Needs(NamedTuple):
-    """What the builds since a release of CUDA need."""
-
-    cuda: int
-    driver: int
-    oldest: float  # compute capability
-    newest: float
-
-
-_NEEDS = (_Needs(130, 580, 7.5, 99), _Needs(128, 525, 7.0, 99),
-          _Needs(120, 525, 5.0, 9.9), _Needs(0, 450, 3.7, 9.9))
+_HIDDEN = "none"  # see find_cards
+_KINDS = {"CUDA": "cu", "HIP": "rocm", "ROCR": "rocm", "ZE": "xpu"}
+_WSL = "/usr/lib/wsl/lib"  # which the PATH of ssh lacks
 
 # A card that another program has filled is no fault of the build.
 _TEST = """
 import sys, torch
-error = "PyTorch finds no card"
-for i in range(torch.cuda.device_count()):
+device = sys.argv[1]
+for i in range(getattr(torch, device).device_count() or sys.exit(
+        "PyTorch finds no card")):
     try:
-        torch.ones(2, device=f"cuda:{i}").sum().item()
-        sys.exit()
-    except RuntimeError as e:
-        error = None if "out of memory" in str(e) else str(e)
-        if not error:
-            break
-sys.exit(error)
+        x = torch.ones(2, 2, device=f"{device}:{i}")
+        if (x @ x).sum().item() != 8:
+            raise RuntimeError("it computes a wrong product")
+    except RuntimeError as error:
+        if "out of memory" not in str(error):
+            sys.exit(f"card {i}: " + str(error).partition("\\n")[0])
 """
 
 
 class Cards(NamedTuple):
-    driver: int = 0  # of NVIDIA
-    capabilities: tuple[float, ...] = ()
-    rocm: str = ""  # the build for the installed ROCm
+    kind: str = "cpu"  # with which the names of their builds begin
+    variable: str = ""  # of the environment, which chooses among them
+    cuda: int = 99  # the newest major release that the driver runs
+    models: tuple[str, ...] = ()
 
-    @property
-    def exist(self) -> bool:
-        return bool(self.capabilities or self.rocm)
+    def describe(self) -> str:
+        """Hosts with the same description can use the same build."""
+        return ascii((self.kind, self.cuda, self.models,
+                      self.models[1:] and os.getenv(self.variable)))
 
     def fit(self, build: str) -> bool:
-        if not self.capabilities:
-            return not self.rocm or build.startswith("rocm")
-        if not re.fullmatch(r"cu\d+", build):
-            return False
-        needs = next(x for x in _NEEDS if int(build[2:]) >= x.cuda)
-        return self.driver >= needs.driver and all(
-            needs.oldest <= x <= needs.newest for x in self.capabilities)
+        return self.kind == "cpu" or self._is_of_kind(build) and not (
+            self._is_too_new(build))
 
-    def list_builds(self, users: str, is_default: bool) -> list[str]:
-        """The best comes first. The user has the build `users`, and
-        `is_default` says that this is the one without a suffix."""
-        if not self.exist:
-            return [""] if is_default and users == "cpu" else ["cpu", ""]
-        builds = [x for x in (users, self.rocm, *_CUDA_BUILDS) if self.fit(x)]
-        if not is_default:
-            builds.append("")
-        elif self.fit(users):
-            builds.insert(0, "")
-        return list(dict.fromkeys(builds))
+    def _is_of_kind(self, build: str) -> bool:
+        return bool(re.fullmatch(rf"{self.kind}[\d.]*", build))
+
+    def _is_too_new(self, build: str) -> bool:
+        return self.kind == "cu" and int(build[2:]) // 10 > self.cuda
+
+    def choose(self, builds: Iterable[str], users: str) -> list[str]:
+        """The user's build comes first, and then the newest."""
+        return sorted(
+            filter(self.fit, filter(self._is_of_kind, {users, *builds})),
+            key=lambda x: (x == users, [*map(int, re.findall(r"\d+", x))]),
+            reverse=True)
 
     def test(self, python: str) -> str | None:
         """Returns why the PyTorch of that Python does not work here."""
         trial = subprocess.run(
-            [python, "-Ic", _TEST if self.exist else "import torch"],
+            [python, "-Ic", "import torch" if self.kind == "cpu" else _TEST,
+             "xpu" if self.kind == "xpu" else "cuda"],
             stdin=subprocess.DEVNULL, capture_output=True, text=True,
             errors="replace", check=False)
         return trial.stderr or "it crashes" if trial.returncode else None
 
+    def advise(self, builds: Iterable[str], has_tested: bool) -> str:
+        """None of these builds works."""
+        newer = sorted(filter(self._is_too_new,
+                              filter(self._is_of_kind, builds)))
+        remedies = [
+            (newer, f"update its driver, which is too old for "
+             f"{', '.join(newer)}"),
+            (newer or has_tested, "install an older PyTorch on this machine"),
+            (has_tested and self.models[1:],
+             "name its other cards with gpu_groups= behind the host"),
+            (has_tested and self.kind in ("rocm", "xpu"),
+             f"hide its card with --env {self.variable}=-1")]
+        return ", or ".join(x for applies, x in remedies if applies) or (
+            "install it in any environment of the host")
 
-def _find_nvidia() -> Cards:
-    """If no build serves all cards, the newest one counts."""
-    text = ""
-    with contextlib.suppress(OSError, subprocess.TimeoutExpired):
-        text = subprocess.run(
-            ["nvidia-smi", "--query-gpu=driver_version,compute_cap",
-             "--format=csv,noheader"], stdin=subprocess.DEVNULL,
-            capture_output=True, text=True, timeout=60, check=False).stdout
-    rows = re.findall(r"^(\d+)[\d.]*, *(\d+\.\d+)", text, re.MULTILINE)
-    if not rows:
+
+def _ask_nvidia(smi: str) -> Cards:
+    answer = subprocess.run(
+        [smi, "-q"], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT, text=True, errors="replace", check=False)
+    cuda = re.search(r"^CUDA .*Version *: *(\d+)", answer.stdout, re.MULTILINE)
+    if answer.returncode or not cuda:
+        user.fail("nvidia-smi cannot tell its cards: restart the host if its "
+                  "driver was updated, or else install that anew; without a "
+                  "card, give --env CUDA_VISIBLE_DEVICES=", answer.stdout)
+    return Cards("cu", "CUDA_VISIBLE_DEVICES", int(cuda[1]), tuple(
+        re.findall(r"Product Name *: *(.*)", answer.stdout)))
+
+
+def find_cards(variable: str) -> Cards:
+    """ebsp has looked for the cards that the workers will get, and this
+    variable names them. It is empty if there was no device, and _HIDDEN if the
+    user hides them. A device is missing, too, if its driver is broken."""
+    if variable == _HIDDEN:
         return Cards()
-    cards = Cards(int(rows[0][0]), tuple(sorted({float(x) for _, x in rows})))
-    return (cards if any(map(cards.fit, _CUDA_BUILDS))
-            else cards._replace(capabilities=cards.capabilities[-1:]))
-
-
-def _find_amd() -> Cards:
-    """The graphics of a processor have /dev/kfd, too, but seldom ROCm."""
-    file = Path("/opt/rocm/.info/version")
-    if not (os.path.exists("/dev/kfd") and file.is_file()):
-        return Cards()
-    return Cards(rocm="rocm" + ".".join(file.read_text().split(".")[:2]))
-
-
-def find_cards() -> Cards:
-    if os.getenv("CUDA_VISIBLE_DEVICES") in ("", "-1"):
-        return Cards()
-    nvidia = _find_nvidia()
-    return nvidia if nvidia.exist else _find_amd()
+    kind = _KINDS.get(variable.partition("_")[0], "cpu")
+    smi = shutil.which("nvidia-smi") or shutil.which("nvidia-smi", path=_WSL)
+    return (_ask_nvidia(smi) if smi and kind in ("cu", "cpu")
+            else Cards(kind, variable))

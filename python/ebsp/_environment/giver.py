@@ -2,8 +2,9 @@
 """The end of --send-env that runs in the user's environment.
 
 It writes a line of JSON that describes the environment. The taker then asks
-for packages, each time by a line of JSON. Each one is answered by a line with
-"file" and "size", which so many bytes follow, or by one with "why" it stays.
+for packages, each time by a line of JSON. The answer begins with a line that
+tells their bytes, and whether these fit the limit. If so, each package has a
+line with "file" and "size", which so many bytes follow, or "why" it stays.
 """
 from __future__ import annotations
 
@@ -22,8 +23,9 @@ from typing import IO, Any
 
 from .. import _versions
 from . import user
-from .packages import (OTHER_PYTHON, Package, list_build, list_packages,
-                       name_build, name_requirement)
+from .packages import (NEWER_GLIBC, OTHER_PYTHON, Package, get_glibc,
+                       list_build, list_packages, list_required, name_build,
+                       name_requirement)
 from .wheels import Wheel
 
 _NOT_LISTED = "ebsp", "pip"  # the host has its own
@@ -41,9 +43,9 @@ def _stamp(package: Package) -> str:
 
 
 def describe(packages: dict[str, Package]) -> dict[str, Any]:
+    first = list_required(packages, ["torch"], bool)
     listed = {name: {"version": x.version, "stamp": _stamp(x),
-                     "needs_torch": "torch" in map(name_requirement,
-                                                   x.requirements)}
+                     "is_of_torch": name in first}
               for name, x in packages.items() if name not in _NOT_LISTED}
     build = {x: listed.pop(x) for x in list_build(packages)}
     return {"origin": f"{socket.gethostname()}:{sys.prefix}",
@@ -93,8 +95,12 @@ def _find_obstacle(package: Package, wheel: Wheel,
         return None
     if package.is_of_conda:
         return "it is compiled for conda"
-    if request["has_other_torch"]:
+    if request["has_other_torch"] and "torch" in map(name_requirement,
+                                                     package.requirements):
         return "it is compiled for another build of PyTorch"
+    if request["glibc"] < get_glibc() and wheel.needs_glibc_after(
+            request["glibc"]):
+        return NEWER_GLIBC
     return None
 
 
@@ -111,6 +117,7 @@ def _answer(packages: dict[str, Package], request: dict[str, Any],
     """Returns the bytes of the packages that it has sent."""
     if request["names"] == ["pip"] and not (
             "pip" in packages and packages["pip"].read("RECORD")):
+        _write_line({"size": 0, "fits": True})
         _write_bundled_pip()
         return 0
     wheels = {x: Wheel(packages[x]) for x in request["names"]}
@@ -118,8 +125,8 @@ def _answer(packages: dict[str, Package], request: dict[str, Any],
                  for name, x in wheels.items()}
     size = sum(file.stat().st_size for name, x in wheels.items()
                if not obstacles[name] for file in x.files.values())
+    _write_line({"size": size, "fits": size <= room})
     if size > room:
-        _write_line({"too_large": size})
         return 0
     for name, wheel in wheels.items():
         if obstacles[name]:

@@ -16,8 +16,8 @@ from .packages import normalize
 _HAS_NO_ANSWER = re.compile(
     r"Retrying \(|Could not fetch URL|Failed to fetch|error sending request")
 _LACKS = re.compile("No matching distribution|No solution found")
-_INDEX_OF_PIP = re.compile(r"\.(index-url|extra-index-url|no-index)=")
-_INDEX_OF_UV = re.compile(r"index|offline", re.IGNORECASE)
+_INDEX_OF_UV = re.compile(r"index(?![-_]strategy)|offline", re.IGNORECASE)
+_BEGINS_PACKAGE = "Collecting", "Processing"  # lines of pip
 # Which lines of a failure are worth quoting.
 _CHATTER = re.compile(r"\s*(Collecting|Downloading|Using|Processing|Looking|"
                       r"Obtaining|\[notice\]|━|$)")
@@ -45,24 +45,23 @@ class Installer:
         """An installer keeps `lock`, because it may outlive this process."""
         self._log, self._lock = log, lock
         self.output = ""  # of the last call
-        pip = [python, "-m", "pip", "--disable-pip-version-check"]
+        self._pip = pip = [python, "-m", "pip", "--disable-pip-version-check"]
         of_pip = subprocess.run([*pip, "config", "list"], capture_output=True,
                                 text=True, check=False).stdout
-        has_index = bool(_INDEX_OF_UV.search(_read_settings_of_uv()))
+        has_settings = any("constraint" not in x for x in of_pip.splitlines())
         uv = shutil.which("uv")
-        if uv and (has_index or not of_pip):
+        if uv and (_INDEX_OF_UV.search(_read_settings_of_uv())
+                   or not has_settings):
             target = ["--python", python]
             self._install = [uv, "pip", "install", *target,
                              "--index-strategy", "unsafe-best-match"]
             self._uninstall = [uv, "pip", "uninstall", *target]
             self.by_hand = f"uv pip install -p {user.shorten(python)}"
         else:
-            has_index = bool(_INDEX_OF_PIP.search(of_pip))
             self._install = [*pip, "install", "--no-user", "--no-compile",
                              "--no-input", "--retries", "2"]
             self._uninstall = [*pip, "uninstall", "--yes"]
             self.by_hand = f"{user.shorten(python)} -m pip install"
-        self.has_own_index = has_index
 
     def _call(self, command: list[str]) -> bool:
         lines = []
@@ -72,20 +71,34 @@ class Installer:
                 cwd=self._log.parent, pass_fds=[self._lock]) as process:
             for line in process.stdout or ():
                 user.add_detail(line)
+                user.advance(line.startswith(_BEGINS_PACKAGE))
                 lines.append(line)
         with self._log.open("a", encoding="utf-8") as log:
             log.writelines(lines)
         self.output = "".join(x for x in lines if not _CHATTER.match(x))
         return process.returncode == 0
 
-    def try_install(self, *words: str) -> Result:
-        """Nothing is built from its source, because that needs compilers. The
-        giver sends such a package as it is installed there."""
-        if self._call([*self._install, "--only-binary", ":all:", *words]):
+    def list_versions(self, name: str, *options: str) -> list[str]:
+        """Only pip can tell them."""
+        said = subprocess.run(
+            [*self._pip, "index", "versions", "--pre", "--retries", "1",
+             *options, name], stdin=subprocess.DEVNULL, capture_output=True,
+            text=True, check=False).stdout
+        return re.findall(r"[^\s,]+", said.partition("Available versions:")[2]
+                          .partition("\n")[0])
+
+    def try_install(self, *words: str, may_build: bool = False) -> Result:
+        """A build from the source needs compilers as a rule. So the giver
+        sends such a package as it is installed there."""
+        only = () if may_build else ("--only-binary", ":all:")
+        if self._call([*self._install, *only, *words]):
             return Result.DONE
-        if _HAS_NO_ANSWER.search(self.output):
+        lacks = _LACKS.search(self.output)
+        # pip goes on without an index that is dead, and any other one has pip.
+        if _HAS_NO_ANSWER.search(self.output) and not (
+                lacks and self.list_versions("pip")):
             return Result.NO_ANSWER
-        if not _LACKS.search(self.output):
+        if not lacks:
             self.fail("the installer has failed")
         return Result.LACKS
 

@@ -9,16 +9,18 @@ import os
 import re
 from importlib import metadata
 from pathlib import Path
-from typing import Any, Iterable, Iterator
+from typing import Any, Callable, Iterable, Iterator
 from urllib.parse import unquote, urlparse
 
 # These must come from one build.
 TORCHES = ("torch", "torchvision", "torchaudio")
 # Why the giver may not send a package.
 OTHER_PYTHON = "it is for another Python"
+NEWER_GLIBC = "it needs a newer glibc"
 _PROJECT_FILES = "pyproject.toml", "setup.py", "setup.cfg"
 # Each build of PyTorch requires its own choice of these.
-_LIBRARY = re.compile(r"(nvidia|cuda|rocm|intel)-.*|.*triton.*")
+_LIBRARY = re.compile(r"(nvidia|cuda|rocm|intel|onemkl|oneccl|dpcpp)(-.*)?|"
+                      r"impi-rt|mkl|tbb|tcmlib|umf|.*triton.*")
 
 
 def normalize(name: str) -> str:
@@ -136,16 +138,27 @@ def list_packages(folders: Iterable[str]) -> dict[str, Package]:
     return found
 
 
+def list_required(packages: dict[str, Package], names: list[str],
+                  is_wanted: Callable[[str], bool]) -> list[str]:
+    """These packages, and the wanted ones that they require in turn."""
+    names = [x for x in names if x in packages]
+    for name in names:
+        required = {name_requirement(x) for x in packages[name].requirements
+                    if "extra" not in x or is_library(name)}
+        names += sorted(x for x in required.intersection(packages)
+                        if is_wanted(x) and x not in names)
+    return names
+
+
 def list_build(packages: dict[str, Package]) -> list[str]:
     """PyTorch, its companions, and the libraries that its build requires."""
-    if "torch" not in packages:
-        return []
-    names = [x for x in TORCHES if x in packages]
-    for name in names:
-        required = set(map(name_requirement, packages[name].requirements))
-        names += sorted(x for x in required.intersection(packages)
-                        if is_library(x) and x not in names)
-    return names
+    return (list_required(packages, list(TORCHES), is_library)
+            if "torch" in packages else [])
+
+
+def get_glibc() -> int:
+    """The minor version."""
+    return int((os.confstr("CS_GNU_LIBC_VERSION") or "").split(".")[1])
 
 
 def name_build(torch: Package) -> str:

@@ -6,7 +6,6 @@ import contextlib
 import glob
 import os
 import re
-import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -17,6 +16,7 @@ from .._host import login
 _PLACES = ("~/*", "~/.*", "~/*/.venv", "~/*/venv", "~/*/envs/*", "~/.*/envs/*",
            "~/.virtualenvs/*", "~/.pyenv/versions/*", "/opt/*",
            "~/.local/share/uv/python/*", "~/.cache/ebsp/env/*", "/usr/local")
+_CONSTRAINTS = "PIP_CONSTRAINT", "UV_CONSTRAINT", "UV_OVERRIDE"
 _SETTING = re.compile(r"(?i)(PIP|UV|SSL_CERT)_.*|\w+_(proxy|CA_BUNDLE)")
 
 
@@ -28,6 +28,8 @@ def take_login_settings() -> None:
             os.environ.setdefault(name, variables[name])
         os.environ["PATH"] = os.pathsep.join(
             x.get("PATH", os.defpath) for x in (os.environ, variables))
+    # The user's versions count, and not those of the host's own environment.
+    os.environ.update(dict.fromkeys(_CONSTRAINTS, os.devnull))
     os.environ["PATH"] += os.pathsep + os.path.expanduser("~/.local/bin")
 
 
@@ -60,12 +62,12 @@ def find(version: str) -> str | None:
                  if os.path.exists(x) and ask_version(x) == version), None)
 
 
-def download(version: str, folder: Path, uv: str | None = None) -> str | None:
+def download(version: str, folder: Path, uv: str | None) -> str | None:
     """Lets uv fetch that Python. It writes to nothing but the folder."""
-    uv = uv or shutil.which("uv")
     if uv:
-        subprocess.run([uv, "python", "install", "--no-bin", "--install-dir",
-                        str(folder), version], stdin=subprocess.DEVNULL,
-                       capture_output=True, check=False)
+        subprocess.run([uv, "python", "install", "--install-dir", str(folder),
+                        version], stdin=subprocess.DEVNULL, check=False,
+                       capture_output=True,
+                       env={**os.environ, "UV_PYTHON_INSTALL_BIN": "0"})
     paths = folder.glob(f"cpython-{version}.*/bin/python{version}")
     return next(map(str, paths), None)

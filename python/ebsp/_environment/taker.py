@@ -9,6 +9,7 @@ from __future__ import annotations
 import contextlib
 import fcntl
 import hashlib
+import itertools
 import json
 import math
 import os
@@ -24,8 +25,9 @@ from typing import Any, Iterable, Iterator
 from .. import _versions
 from . import builds, pythons, user
 from .installers import Installer, Result
-from .packages import (OTHER_PYTHON, TORCHES, Package, is_library, list_build,
-                       list_packages, name_build, name_requirement)
+from .packages import (NEWER_GLIBC, OTHER_PYTHON, TORCHES, Package, get_glibc,
+                       is_library, list_build, list_packages, name_build,
+                       name_requirement)
 from .wheels import point_script
 
 _CACHE = Path("~/.cache/ebsp").expanduser()
@@ -40,22 +42,25 @@ class _TooLarge(Exception):
 def _receive(names: list[str], folder: Path, python: str,
              has_other_torch: bool = False) -> dict[str, Path | str]:
     """Asks the giver for packages. Each gets its wheel, or why it has none."""
-    print(json.dumps({"names": names, "python": python,
+    print(json.dumps({"names": names, "python": python, "glibc": get_glibc(),
                       "has_other_torch": has_other_torch}), flush=True)
+    total = json.loads(sys.stdin.buffer.readline())
+    if not total["fits"]:
+        raise _TooLarge(total["size"])
+    user.begin(f"sending {total['size'] / 1e6:.0f} MB of packages that it "
+               "cannot download", total["size"])
     answers: dict[str, Path | str] = {}
     for name in names:
         user.add_detail(name)
         head = json.loads(sys.stdin.buffer.readline())
-        if "too_large" in head:
-            raise _TooLarge(head["too_large"])
         if "why" in head:
             answers[name] = head["why"]
             continue
         answers[name] = path = folder / os.path.basename(head["file"])
         with path.open("wb") as file:
             for at in range(0, head["size"], _BLOCK):
-                file.write(sys.stdin.buffer.read(min(_BLOCK,
-                                                     head["size"] - at)))
+                user.advance(file.write(sys.stdin.buffer.read(
+                    min(_BLOCK, head["size"] - at))))
     return answers
 
 
@@ -70,6 +75,7 @@ class _Environment:
         self._lock, self._record = lock, folder / "ebsp.json"
         self.python = str(folder / "bin" / "python3")
         self._version = pythons.ask_version(self.python) or ""
+        self._offered: set[str] = {wish["build"]}  # builds of PyTorch
         # "packages" has what was wished of each one that is dealt with, and
         # "absent" why some of these are not installed. During a change "sound"
         # has the installed packages that it leaves alone.
@@ -112,6 +118,10 @@ class _Environment:
     def _list_installed(self) -> dict[str, Package]:
         return list_packages([str(self._site)])
 
+    def _list_other_sites(self) -> list[str]:
+        return [x for x in pythons.list_sites(self._version)
+                if x != str(self._site)]
+
     def _make_installer(self) -> Installer:
         return Installer(self.python, self._folder / "install.log", self._lock)
 
@@ -141,9 +151,11 @@ class _Environment:
                           "environment, or uv on the host")
 
     def _download_python(self, version: str) -> str | None:
-        """A host without uv gets that from its index, for this one call."""
-        if shutil.which("uv"):
-            return pythons.download(version, _CACHE / "python")
+        """Each uv knows only the Pythons of its time. So the host may get the
+        newest one from its index, for this one call."""
+        if python := pythons.download(version, _CACHE / "python",
+                                      shutil.which("uv")):
+            return python
         self._create(sys.executable)
         self._make_installer().try_install("uv")
         uv = shutil.which("uv", path=str(self._folder / "bin"))
@@ -183,72 +195,6 @@ class _Environment:
                 lists += names[:at], names[at + 1:]
         return lacking
 
-    def _install_from_giver(self, installer: Installer, names: list[str],
-                            has_other_torch: bool = False) -> dict[str, str]:
-        """Returns why some of the packages cannot be sent."""
-        user.begin("sending the packages that it cannot download")
-        with tempfile.TemporaryDirectory(dir=self._folder) as folder:
-            try:
-                answers = _receive(names, Path(folder), self._version,
-                                   has_other_torch)
-            except _TooLarge as error:
-                size = error.args[0] / 1e9
-                installer.fail(
-                    f"its index does not give {user.list_some(names, 3)}, and "
-                    f"their {size:.2g} GB exceed --send-limit: add "
-                    f"--send-limit {math.ceil(size) + _SPARE_GB}GB")
-            wheels = {name: x for name, x in answers.items()
-                      if isinstance(x, Path)}
-            if wheels:
-                installer.install_files(wheels.values())
-                user.note("sent the packages that its index does not give: "
-                          + user.list_some(wheels))
-        return {name: x for name, x in answers.items() if isinstance(x, str)}
-
-    def _install(self, installer: Installer, names: list[str],
-                 has_other_torch: bool = False) -> None:
-        wished, absent = self._wish["packages"], self._state["absent"]
-        user.begin(f"installing {len(names)} packages")
-        with self._changing(names):
-            installer.uninstall(x for x in names
-                                if x in self._state["packages"]
-                                and not absent.pop(x, None))
-            own = [x for x in names if wished[x]["stamp"]]
-            own += self._install_from_index(
-                installer, [x for x in names if x not in own])
-            if own:
-                absent.update(self._install_from_giver(installer, own,
-                                                       has_other_torch))
-            for name in own:
-                if absent.get(name) == OTHER_PYTHON:
-                    self._install_older(installer, name)
-            self._state["packages"].update((x, wished[x]) for x in names)
-
-    def _install_older(self, installer: Installer, name: str) -> None:
-        """The user's version may not exist for the host's Python."""
-        wished = self._wish["packages"][name]
-        if not wished["stamp"] and installer.try_install(
-                "--no-deps", f"{name}<{wished['version']}") is Result.DONE:
-            del self._state["absent"][name]
-            user.warn(f"its Python {self._version} gets {name} "
-                      f"{self._list_installed()[name].version} in place of "
-                      f"{wished['version']}")
-
-    def _remove_others(self, installer: Installer) -> None:
-        """What a user has installed here by hand stays."""
-        gone = self._state["packages"].keys() - self._wish["packages"]
-        with self._changing(gone):
-            installer.uninstall(x for x in gone
-                                if not self._state["absent"].pop(x, None))
-            for name in gone:
-                del self._state["packages"][name]
-
-    # ---- PyTorch ----
-
-    def _list_torches(self) -> dict[str, str]:
-        return {name: _strip_build(x["version"])
-                for name, x in self._wish["torch"].items() if name in TORCHES}
-
     def _link(self, package: Package) -> None:
         """Installers replace a file and never change it, so two environments
         may share it."""
@@ -266,12 +212,88 @@ class _Environment:
                 except OSError:
                     shutil.copy(source, target)
 
+    def _link_equal(self, names: list[str]) -> list[str]:
+        """Returns the packages that no other environment of the host has."""
+        wished, left = self._wish["packages"], dict.fromkeys(names)
+        for site in self._list_other_sites() if left else ():
+            for name, x in list_packages([site]).items():
+                if (name in left and x.version == wished[name]["version"]
+                        and x.is_of_index and not x.is_of_conda
+                        and x.read("RECORD")):
+                    self._link(x)
+                    del left[name]
+        return list(left)
+
+    def _install_from_giver(self, installer: Installer, names: list[str],
+                            has_other_torch: bool = False) -> dict[str, str]:
+        """Returns why some of the packages cannot be sent."""
+        with tempfile.TemporaryDirectory(dir=self._folder) as folder:
+            try:
+                answers = _receive(names, Path(folder), self._version,
+                                   has_other_torch)
+            except _TooLarge as error:
+                size = error.args[0] / 1e9
+                installer.fail(
+                    f"its index does not give {user.list_some(names, 3)}, and "
+                    f"their {size:.2g} GB exceed --send-limit: add "
+                    f"--send-limit {math.ceil(size) + _SPARE_GB}GB")
+            wheels = {name: x for name, x in answers.items()
+                      if isinstance(x, Path)}
+            if wheels:
+                user.begin("unpacking what was sent", len(wheels))
+                installer.install_files(wheels.values())
+                user.note("sent the packages that its index does not give: "
+                          + user.list_some(wheels))
+        return {name: x for name, x in answers.items() if isinstance(x, str)}
+
+    def _install(self, installer: Installer, names: list[str],
+                 has_other_torch: bool = False) -> None:
+        wished, absent = self._wish["packages"], self._state["absent"]
+        user.begin(f"installing {len(names)} packages", len(names))
+        with self._changing(names):
+            installer.uninstall(x for x in names
+                                if x in self._state["packages"]
+                                and not absent.pop(x, None))
+            own = [x for x in names if wished[x]["stamp"]]
+            own += self._link_equal(self._install_from_index(
+                installer, [x for x in names if x not in own]))
+            if own:
+                absent.update(self._install_from_giver(installer, own,
+                                                       has_other_torch))
+            for name in own:
+                if absent.get(name) in (OTHER_PYTHON, NEWER_GLIBC):
+                    self._install_older(installer, name)
+            self._state["packages"].update((x, wished[x]) for x in names)
+
+    def _install_older(self, installer: Installer, name: str) -> None:
+        """The user's version may not exist for the host's Python or glibc."""
+        wished = self._wish["packages"][name]
+        if not wished["stamp"] and installer.try_install(
+                "--no-deps", f"{name}<{wished['version']}") is Result.DONE:
+            why = self._state["absent"].pop(name)
+            user.warn(f"it gets {name} {self._list_installed()[name].version} "
+                      f"in place of {wished['version']}, because {why}")
+
+    def _remove_others(self, installer: Installer) -> None:
+        """What a user has installed here by hand stays."""
+        gone = self._state["packages"].keys() - self._wish["packages"]
+        with self._changing(gone):
+            installer.uninstall(x for x in gone
+                                if not self._state["absent"].pop(x, None))
+            for name in gone:
+                del self._state["packages"][name]
+
+    # ---- PyTorch ----
+
+    def _list_torches(self) -> dict[str, str]:
+        return {name: _strip_build(x["version"])
+                for name, x in self._wish["torch"].items() if name in TORCHES}
+
     def _install_build(self, installer: Installer, build: str,
-                       names: list[str]) -> Result:
+                       names: list[str], asks_pytorch: bool) -> Result:
         """Of PyTorch's requirements it gets only those of this build. The
         others have the user's versions already."""
-        index = ([] if installer.has_own_index or not build
-                 else ["--extra-index-url", builds.INDEX + build])
+        index = ["--extra-index-url", builds.INDEX + build] * asks_pytorch
         pins = [f"{x}=={self._list_torches()[x]}{'+' * bool(build)}{build}"
                 for x in names]
         result = installer.try_install(*index, "--no-deps", *pins)
@@ -280,8 +302,9 @@ class _Environment:
         torch = self._list_installed()["torch"]
         libraries = [x for x in torch.requirements
                      if is_library(name_requirement(x))]
-        return (installer.try_install(*index, *libraries) if libraries
-                else result)
+        # AMD publishes only the source of "rocm", which is plain Python.
+        return (installer.try_install(*index, *libraries, may_build=True)
+                if libraries else result)
 
     def _take_over(self, installer: Installer, site: str) -> bool:
         """Uses the PyTorch of another environment, if that is the same."""
@@ -298,37 +321,50 @@ class _Environment:
             self._link(there[name])
         rest = [x for x in versions if x not in equal]
         build = there["torch"].version.partition("+")[2]
-        return not rest or self._install_build(installer, build,
-                                               rest) is Result.DONE
+        return not rest or self._install_build(installer, build, rest,
+                                               bool(build)) is Result.DONE
+
+    def _download_torches(self, installer: Installer) -> Iterator[bool]:
+        """Tells of each try whether it has installed a build. The host's own
+        indexes come before that of PyTorch. A version without a suffix has the
+        user's build if the user has installed that, and else an unknown one.
+        """
+        versions, users = self._list_torches(), self._wish["build"]
+        is_default = "+" not in self._wish["torch"]["torch"]["version"]
+        installed = set()
+        for index in (), ("--extra-index-url", builds.INDEX):
+            self._offered.update(
+                x.partition("+")[2] for x in installer.list_versions(
+                    "torch", *index) if _strip_build(x) == versions["torch"])
+            for build in self._cards.choose(self._offered, users):
+                is_plain = is_default and build == users and not index
+                if build not in installed and self._install_build(
+                        installer, "" if is_plain else build, list(versions),
+                        bool(index)) is Result.DONE:
+                    installed.add(build)
+                    yield True
+                yield False
+        if not is_default or self._cards.kind == "cpu":
+            yield self._install_build(installer, "", list(versions),
+                                      False) is Result.DONE
 
     def _try_torches(self, installer: Installer) -> Iterator[str]:
         """Installs one PyTorch after the other, and says where each is from.
         """
-        wish, before = self._wish, set(self._list_installed())
-
-        def clear() -> None:
+        before = set(self._list_installed())
+        tries = itertools.chain(
+            ((self._take_over(installer, x), user.shorten(x))
+             for x in self._list_other_sites()),
+            ((x, "an index") for x in self._download_torches(installer)))
+        for is_installed, source in tries:
+            if is_installed:
+                yield source
             said = installer.output
             installer.uninstall(set(self._list_installed()) - before)
             installer.output = said
-
-        for site in pythons.list_sites(self._version):
-            if site != str(self._site) and self._take_over(installer, site):
-                yield f"from {user.shorten(site)}"
-            if "torch" in os.listdir(self._site):
-                clear()
-        has_answered = True
-        for build in self._cards.list_builds(
-                wish["build"], "+" not in wish["torch"]["torch"]["version"]):
-            if has_answered or not build:
-                result = self._install_build(installer, build,
-                                             list(self._list_torches()))
-                if result is Result.DONE:
-                    yield "from its index"
-                has_answered &= result is not Result.NO_ANSWER
-                clear()
-        if self._cards.fit(wish["build"]) and not self._install_from_giver(
-                installer, list(wish["torch"])):
-            yield "from this machine"
+        if self._cards.fit(self._wish["build"]) and not (
+                self._install_from_giver(installer, [*self._wish["torch"]])):
+            yield "this machine"
 
     def _install_torch(self, installer: Installer) -> None:
         version, fault = self._list_torches()["torch"], None
@@ -338,19 +374,18 @@ class _Environment:
                 if not (fault := self._cards.test(self.python)):
                     build = name_build(self._list_installed()["torch"])
                     self._state["build"] = build
-                    user.note(f"PyTorch {version} ({build}) comes {source}")
+                    user.note(f"PyTorch {version} ({build}) comes from "
+                              f"{source}")
                     return
-            fitting = filter(None, self._cards.list_builds("", False))
-            installer.fail(
-                f"it gets no PyTorch {version} that works there; install one "
-                "in any environment of the host (its card takes the builds "
-                f"{', '.join(fitting) or 'of older releases'})", fault or "")
+            installer.fail(f"it gets no PyTorch {version} that works there: "
+                           + self._cards.advise(self._offered, bool(fault)),
+                           fault or "")
 
     # ---- all of it ----
 
-    def _list_changed(self, needs_torch: bool) -> list[str]:
+    def _list_changed(self, is_of_torch: bool) -> list[str]:
         return [name for name, x in self._wish["packages"].items()
-                if x["needs_torch"] == needs_torch
+                if x["is_of_torch"] == is_of_torch
                 and x != self._state["packages"].get(name)]
 
     def _is_begun(self) -> bool:
@@ -364,8 +399,8 @@ class _Environment:
                 and ("build" in self._state or not self._wish["torch"]))
 
     def complete(self) -> None:
-        """PyTorch needs other packages for its test, and what is compiled for
-        it can only be sent once its build is known."""
+        """PyTorch is tested as soon as it has the packages that it requires.
+        """
         user.note(f"installing your packages in {user.shorten(self._folder)}")
         pythons.take_login_settings()
         if not self._is_begun():
@@ -374,11 +409,11 @@ class _Environment:
         if "sound" in self._state:
             self._repair(installer)
         self._remove_others(installer)
-        if names := self._list_changed(needs_torch=False):
+        if names := self._list_changed(is_of_torch=True):
             self._install(installer, names)
         if self._wish["torch"] and "build" not in self._state:
             self._install_torch(installer)
-        if names := self._list_changed(needs_torch=True):
+        if names := self._list_changed(is_of_torch=False):
             self._install(installer, names,
                           self._state.get("build", "") != self._wish["build"])
         self._state["by_hand"] = installer.by_hand
@@ -398,8 +433,8 @@ class _Environment:
 
 def _choose_folder(origin: str, cards: builds.Cards) -> Path:
     """Hosts with unlike cards may share a home folder."""
-    fitting = cards.list_builds("", False)
-    digest = hashlib.sha256(ascii((origin, fitting)).encode()).hexdigest()
+    digest = hashlib.sha256(f"{origin!a}{cards.describe()}".encode()
+                            ).hexdigest()
     name = re.sub(r"[^A-Za-z0-9]+", "-", os.path.basename(origin)).strip("-")
     return _CACHE / "env" / f"{name:.20}-{digest:.8}"
 
@@ -414,11 +449,12 @@ def _wait_for(lock: int) -> None:
         pass
 
 
-def main() -> None:
+def main(variable: str) -> None:
+    """See builds.find_cards."""
     line = sys.stdin.buffer.readline()
     if not line:  # the giver has said why it has failed
         sys.exit(1)
-    wish, cards = json.loads(line), builds.find_cards()
+    wish, cards = json.loads(line), builds.find_cards(variable)
     folder = _choose_folder(wish["origin"], cards)
     try:
         folder.parent.mkdir(parents=True, exist_ok=True)

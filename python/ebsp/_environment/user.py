@@ -14,6 +14,8 @@ _ERR_CONFIG = 3  # the exit status, as in src/base/err.h
 _LINES, _WIDTH = 5, 100
 
 _doing = _detail = ""
+_done = _total = 0
+_began = 0.0
 
 
 def _write(line: str) -> None:
@@ -41,20 +43,34 @@ def fail(text: str, quoted: str = "") -> NoReturn:
     os._exit(_ERR_CONFIG)
 
 
+def _describe_rest() -> str:
+    if not 0 < _done < _total:
+        return ""
+    seconds = (time.monotonic() - _began) * (_total - _done) / _done
+    return f", {_done / _total:.0%}, about " + (
+        f"{seconds:.0f} s left" if seconds < 90
+        else f"{seconds / 60:.0f} min left")
+
+
 def _tick() -> None:
-    began = time.monotonic()
     while True:
         time.sleep(1)
-        _write(f"ebsp-progress {_doing}, {time.monotonic() - began:.0f} s"
-               + (f": {_detail:.70}" if _detail else ""))
+        _write(f"ebsp-progress {_doing}{_describe_rest()}"
+               + (f": {_detail:.60}" if _detail else ""))
 
 
-def begin(doing: str) -> None:
+def begin(doing: str, total: int = 0) -> None:
     """From the first call on a line tells the progress each second."""
-    global _doing, _detail
+    global _doing, _detail, _done, _total, _began
     if not _doing:
         threading.Thread(target=_tick, daemon=True).start()
-    _doing, _detail = doing, ""
+    _doing, _detail, _done, _total = doing, "", 0, total
+    _began = time.monotonic()
+
+
+def advance(amount: int) -> None:
+    global _done
+    _done += amount
 
 
 def add_detail(line: str) -> None:

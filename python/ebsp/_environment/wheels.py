@@ -18,6 +18,7 @@ from .packages import Package
 _TAG = "py3-none-any"
 _WHEEL = f"Wheel-Version: 1.0\nRoot-Is-Purelib: true\nTag: {_TAG}\n"
 _COMPILED = re.compile(r"\.so(\.|$)")
+_GLIBC = re.compile(rb"\0GLIBC_2\.(\d+)(?=[.\0])")
 # What a build writes into a package, which cannot be imported without it.
 _BUILT = re.compile(r".*\.so(\.[\d.]+)?|_*version_*\.py")
 
@@ -42,6 +43,12 @@ class Wheel:
     @property
     def is_compiled(self) -> bool:
         return any(map(_COMPILED.search, self.files))
+
+    def needs_glibc_after(self, minor: int) -> bool:
+        """A library has the versions of its symbols as texts."""
+        return any(int(x) > minor for name, file in self.files.items()
+                   if _COMPILED.search(name)
+                   for x in _GLIBC.findall(file.read_bytes()))
 
     def _place_sources(self) -> dict[str, Path]:
         """They lie outside of site-packages on the host, too, so all workers

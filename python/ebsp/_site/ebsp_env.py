@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""usage: python3 ebsp_env.py giver LIMIT | taker
+"""usage: python3 ebsp_env.py giver LIMIT | taker VARIABLE
 
 These are the two ends of --send-env, each with its standard input and output
 connected to the other. The package around this file is loaded under another

@@ -170,27 +170,16 @@ find_smi(const char *root, char path[PATH_MAX])
 static void
 list_by_smi(const char *root, struct gpus *to)
 {
-    char path[PATH_MAX], line[256];
-    const char *const argv[] = {path, "-L", NULL};
+    struct buf text = BUF_INIT(MAX_TEXT);
+    char path[PATH_MAX];
     size_t n = 0;
-    FILE *in;
-    pid_t pid;
-    int fd[2];
 
-    if (!find_smi(root, path) || pipe2(fd, O_CLOEXEC) != 0)
-        return;
-    pid = subprocess_fork(SIGKILL);
-    if (pid == 0) {
-        subprocess_exec(path, argv, -1, fd[1], -1);
-        _exit(EXIT_FAILURE);
-    }
-    close(fd[1]);
-    in = fdopen(fd[0], "r");
-    while (in && fgets(line, sizeof line, in))
-        if (strncmp(line, "GPU ", 4) == 0)
+    if (find_smi(root, path))
+        (void)subprocess_read((const char *[]){path, "-L", NULL}, &text);
+    for (char *rest = text.data; rest;)
+        if (strncmp(strsep(&rest, "\n"), "GPU ", 4) == 0)
             add_index(to, n++);
-    (void)(in ? fclose(in) : close(fd[0]));
-    (void)subprocess_wait(pid);
+    buf_release(&text);
 }
 
 /* AMD's driver lists processors and GPUs as nodes.  Only GPUs with the
@@ -268,15 +257,22 @@ static const struct source {
     {ROCR, NULL},        {HIP, list_amd},     {ZE, NULL},  {ZE, list_intel},
 };
 
+static bool
+is_change_of(const char *change, const char *name)
+{
+    size_t n = strlen(name);
+
+    return strncmp(change, name, n) == 0 && change[n] == '=';
+}
+
 static const char *
 get_variable(const char *name, const char *const *changes)
 {
     const char *value = getenv(name);
-    size_t n = strlen(name);
 
     for (; changes && *changes; changes++)
-        if (strncmp(*changes, name, n) == 0 && (*changes)[n] == '=')
-            value = *changes + n + 1;
+        if (is_change_of(*changes, name))
+            value = *changes + strlen(name) + 1;
     return value;
 }
 
@@ -312,6 +308,15 @@ gpus_count(const char *root, const char *const *changes)
 
     find(root, changes, &g);
     return g.n;
+}
+
+bool
+gpus_is_setting(const char *change)
+{
+    for (size_t i = 0; i < ARRAY_LEN(sources); i++)
+        if (is_change_of(change, sources[i].variable))
+            return true;
+    return false;
 }
 
 int

@@ -25,6 +25,8 @@ void gpus_find(const char *root, struct gpus *to);
 /* Returns how many gpus_find would find after these changes of the environment:
  * "NAME=VALUE", up to a NULL.  Other entries change nothing. */
 size_t gpus_count(const char *root, const char *const *changes);
+/* Is this such a change, of a variable that chooses GPUs? */
+bool gpus_is_setting(const char *change);
 /* Follows gpus_find, and fails as gpu_groups_check does. */
 int gpus_set_groups(struct gpus *g, const char *groups, struct err *err);
 /* Changes the environment so that only the group of worker k of this host is

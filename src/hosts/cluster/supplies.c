@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "core/job/program_env.h"
+#include "hosts/launch/send/environment.h"
 #include "hosts/launch/send/manifest.h"
 #include "hosts/launch/send/send.h"
 
@@ -209,7 +210,8 @@ find_python(struct remotes *all, const struct job *j, struct err *err)
         return err_set(err, ERR_CONFIG,
                        "--send-env: this machine has no python3");
     all->python = mem_strdup(python);
-    return all->python ? 0 : err_nomem(err);
+    all->cards = environment_name_cards(j->program.gpu_groups, j->program.env);
+    return all->python && all->cards ? 0 : err_nomem(err);
 }
 
 static int
@@ -244,12 +246,15 @@ cluster_list_supplies(struct cluster *c, const struct job *j, struct err *err)
     c->remotes->needs_client = job_is_program(j);
     for (size_t i = 0; i < c->hosts.n; i++) {
         const struct host *host = &c->hosts.v[i];
+        bool has_cards = o->send_env && host->gpu_groups;
         struct remote *r;
 
-        if (!host->dir && !host->python)
+        if (!host->dir && !host->python && !has_cards)
             continue;
         r = remotes_get(c->remotes, host->name);
-        if (!r)
+        if (r && has_cards && !r->cards)
+            r->cards = environment_name_cards(host->gpu_groups, j->program.env);
+        if (!r || (has_cards && !r->cards))
             return err_nomem(err);
         r->dir = host->dir;
         r->python = host->python;

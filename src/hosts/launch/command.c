@@ -73,6 +73,7 @@ describe_session(const struct process *p, struct texts *t)
         t->parent[1] = all->python;
         t->parent[2] = p->remote->python ? p->remote->python : "";
         t->parent[3] = all->send_limit;
+        t->parent[4] = p->remote->cards ? p->remote->cards : all->cards;
         return (struct ssh_session){t->parent, ebsp, taker, true};
     }
     if (p->step == REMOTE_FETCH) {

@@ -221,6 +221,7 @@ take_python(struct remote *r, const char *line)
     if (strncmp(line, ENVIRONMENT_PYTHON, strlen(ENVIRONMENT_PYTHON)) != 0)
         return false;
     mem_free(r->env);
+    mem_free(r->cards);
     r->env = mem_strdup(line + strlen(ENVIRONMENT_PYTHON));
     return true;
 }
@@ -279,6 +280,7 @@ remotes_release(struct remotes *all)
     json_decref(all->names);
     json_decref(all->links);
     mem_free(all->python);
+    mem_free(all->cards);
     mem_free(all->inside);
     mem_free(all->run);
     buf_release(&all->manifest);

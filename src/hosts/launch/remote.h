@@ -43,6 +43,7 @@ struct remote {
     bool has_bundle;     /* its ebsp is the one that was sent */
     const char *dir;     /* receives the folder; NULL: remotes.there does */
     const char *python;  /* its python=, or NULL */
+    char *cards;         /* for environment_task; NULL: those of `remotes` */
     char *env;           /* the interpreter that --send-env has made; or NULL */
     char *program_env;   /* as it is on this host; NULL: not made yet */
     char *copy; /* the copy of the folder that it has chosen; or NULL */
@@ -64,6 +65,7 @@ struct remotes {
     char *folder, *there;
     json_t *names, *links;      /* see job/env/copy.h */
     char *python;               /* whose packages the hosts get; or NULL */
+    char *cards;                /* for environment_task, with `python` */
     char *inside;               /* the program's folder, relative to these */
     struct buf manifest;        /* of that folder, as a block */
     struct send_names left_out; /* of it, and a program may miss them */

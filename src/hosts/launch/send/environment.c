@@ -5,6 +5,7 @@
 #include "base/err.h"
 #include "base/fs.h"
 #include "base/mem.h"
+#include "base/os/gpus.h"
 #include "base/os/installed.h"
 #include "base/os/login.h"
 #include "base/os/subprocess.h"
@@ -14,6 +15,7 @@
 #include "hosts/launch/send/send.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -66,10 +68,46 @@ environment_run_giver(const struct environment_task *t, const char *const *ssh,
         return -1;
     if (piped_greet(&host) &&
         send_write_block(host.to, t->python_there, strlen(t->python_there),
-                         NULL) == 0)
+                         NULL) == 0 &&
+        send_write_block(host.to, t->cards, strlen(t->cards), NULL) == 0)
         r = run_script(t, &host, err);
     *status = piped_wait(&host);
     return r;
+}
+
+/* All groups become one.  A line for each variable follows. */
+char *
+environment_name_cards(const char *groups, const char *const *env)
+{
+    struct buf text = BUF_INIT(GPUS_CAP_LIST);
+    char *cards;
+
+    for (const char *p = groups ? groups : "all"; *p; p++)
+        buf_add(&text, *p == ',' ? "+" : p, 1);
+    for (; env && *env; env++)
+        if (gpus_is_setting(*env))
+            buf_addf(&text, "\n%s", *env);
+    cards = text.bad ? NULL : mem_strdup(text.data);
+    buf_release(&text);
+    return cards;
+}
+
+/* Leaves only these cards visible.  Returns what builds.py is told of them.
+ * The workers report groups that do not fit the host. */
+static const char *
+choose_cards(char *cards)
+{
+    const char *group = strsep(&cards, "\n");
+    struct gpus g;
+
+    while (cards)
+        (void)putenv(strsep(&cards, "\n"));
+    gpus_find("", &g);
+    if (g.n == 0)
+        return g.variable ? GPUS_NONE : "";
+    if (gpus_set_groups(&g, group, NULL) == 0)
+        (void)gpus_take(&g, 0);
+    return g.variable;
 }
 
 /* A python= that is relative to the program's folder is of no use here. */
@@ -94,18 +132,22 @@ choose_python(const char *given, char to[PATH_MAX], struct err *err)
 int
 environment_become_taker(struct err *err)
 {
-    struct buf given = BUF_INIT(PATH_MAX);
+    struct buf given = BUF_INIT(PATH_MAX), cards = BUF_INIT(GPUS_CAP_LIST);
     char python[PATH_MAX], *script = find_script(err);
-    const char *argv[] = {python, "-I", script, "taker", NULL};
 
     program_env_hide_bundled_libraries();
     if (script && send_read_block(STDIN_FILENO, &given, err) == 0 &&
+        send_read_block(STDIN_FILENO, &cards, err) == 0 && cards.len > 0 &&
         choose_python(given.len > 0 ? given.data : "python3", python, err) ==
             0) {
+        const char *argv[] = {
+            python, "-I", script, "taker", choose_cards(cards.data), NULL};
+
         subprocess_exec(python, argv, -1, -1, -1);
         err_errno(err, "start \"%s\"", python);
     }
     buf_release(&given);
+    buf_release(&cards);
     mem_free(script);
     return -1;
 }
