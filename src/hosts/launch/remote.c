@@ -221,7 +221,6 @@ take_python(struct remote *r, const char *line)
     if (strncmp(line, ENVIRONMENT_PYTHON, strlen(ENVIRONMENT_PYTHON)) != 0)
         return false;
     mem_free(r->env);
-    mem_free(r->cards);
     r->env = mem_strdup(line + strlen(ENVIRONMENT_PYTHON));
     return true;
 }
@@ -272,6 +271,7 @@ remotes_release(struct remotes *all)
         mem_free(all->first->placed_env);
         mem_free(all->first->copy);
         mem_free(all->first->env);
+        mem_free(all->first->cards);
         mem_free(all->first);
     }
     gates_free(all->gates);
