@@ -107,6 +107,7 @@ class Package:
         if node in way:
             return []
         way = *way, node
+        assert len(way) < 20, f"{ast.unparse(way[0])} seems to be no text"
         if isinstance(node, ast.Constant):
             return [node.value] if isinstance(node.value, str) else []
         if isinstance(node, (ast.JoinedStr, ast.BinOp)):

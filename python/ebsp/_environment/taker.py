@@ -271,8 +271,8 @@ class _Environment:
         if not wished["stamp"] and installer.try_install(
                 "--no-deps", f"{name}<{wished['version']}") is Result.DONE:
             why = self._state["absent"].pop(name)
-            user.warn(f"it gets {name} {self._list_installed()[name].version} "
-                      f"in place of {wished['version']}, because {why}")
+            user.warn(f"it gets an older version than yours, {name} "
+                      f"{self._list_installed()[name].version}: {why}")
 
     def _remove_others(self, installer: Installer) -> None:
         """What a user has installed here by hand stays."""

@@ -100,7 +100,7 @@ class Flows:
         """A tensor with a class of its own cannot be followed."""
         if type(x) not in (Tensor, self._class) or (
                 not mark.names and len(self._marks) >= _MOST_NAMELESS):
-            self.give_up(mark)
+            self.lose_track(mark)
         elif self._owner.is_news(mark):
             self._marks[id(x)] = weakref.ref(x), mark
             watched.set_class(x, Tensor if self.is_hidden else self._class)
@@ -119,7 +119,7 @@ class Flows:
         self._owner.note_use(mark)
         self.unmark_all(lambda x: not self._owner.is_news(x))
 
-    def give_up(self, mark: Mark) -> None:
+    def lose_track(self, mark: Mark) -> None:
         self._owner.note_escape(mark)
         self.use(mark)
 
@@ -175,7 +175,7 @@ class Flows:
         marks = self._list_marks([x])
         self.unmark(x)
         for mark in marks:
-            self.give_up(mark)
+            self.lose_track(mark)
 
     def read(self, x: Tensor, function: Callable[[], Any]) -> Any:
         is_of_loop = readings.is_of_loop()

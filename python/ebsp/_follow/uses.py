@@ -121,7 +121,7 @@ class Uses:
             flows.unmark_all(lambda x: x.turn < last and not x.is_made_up)
         least = _FEW_TURNS if observes else _MANY_TURNS
         if old := flows.find_old(last, least):
-            flows.give_up(old)
+            flows.lose_track(old)
 
     def end_step(self) -> None:
         self._first_of_step = self._number + 1
