@@ -122,14 +122,29 @@ run_receiver(const char *const *arg, int *status, struct err *err)
 }
 
 static int
-run_fetcher(const char *const *arg, int *status, struct err *err)
+fetch(const char *const *arg, bool has_failed, int *status, struct err *err)
 {
-    struct fetch_task t = {
-        .here = arg[0], .there = arg[1], .claim = arg[2], .tar = arg[4]};
+    struct fetch_task t = {.here = arg[0],
+                           .there = arg[1],
+                           .claim = arg[2],
+                           .tar = arg[4],
+                           .has_failed = has_failed};
 
     if (send_limit_parse(&t.limit, arg[3], err) != 0)
         return -1;
     return fetch_run_fetcher(t, arg + 5, status, err);
+}
+
+static int
+run_fetcher(const char *const *arg, int *status, struct err *err)
+{
+    return fetch(arg, false, status, err);
+}
+
+static int
+fetch_failed(const char *const *arg, int *status, struct err *err)
+{
+    return fetch(arg, true, status, err);
 }
 
 static int
@@ -202,7 +217,7 @@ static const struct role {
     {"--fetch", 6, run_fetcher},         {"--give", 0, run_giver},
     {"--install", 4, run_installer},     {"--has-client", 0, greet_with_client},
     {"--give-env", 5, give_environment}, {"--take-env", 0, take_environment},
-    {"--hashes", 0, print_hashes},
+    {"--hashes", 0, print_hashes},       {"--fetch-failed", 6, fetch_failed},
 };
 
 /* Ends as its child has, so that the launcher can tell what has happened. */

@@ -134,4 +134,8 @@ open("model", "w")' --send data/ --send ../sets --send ~/weights --send linked -
     [[ $stderr != *'target of the link'* && -z $(find -L "$there/.cache" -type l) ]]
     runs 1 "${code/config/other}" --send "$HOME/$model" --env HF_HUB_OFFLINE=1
     stderr_has 'from the hub. Download all of it on this machine first'
+    [ -L "$there/$model" ]
+    cp -r "$HOME/$model"{,2}
+    runs 0 pass --send "$HOME/${model}2"
+    [ ! -L "$there/$model" ]
 }

@@ -17,7 +17,9 @@ _HAS_NO_ANSWER = re.compile(
     r"Retrying \(|Could not fetch URL|Failed to fetch|error sending request")
 _LACKS = re.compile("No matching distribution|No solution found")
 _INDEX_OF_UV = re.compile(r"index(?![-_]strategy)|offline", re.IGNORECASE)
-_BEGINS_PACKAGE = "Collecting", "Processing"  # lines of pip
+# Lines of pip and uv. A complaint is no failure while the giver may help.
+_BEGINS_PACKAGE = "Collecting", "Processing", " Downloaded"
+_COMPLAINTS = "ERROR", "WARNING", "error", "  "
 # Which lines of a failure are worth quoting.
 _CHATTER = re.compile(r"\s*(Collecting|Downloading|Using|Processing|Looking|"
                       r"Obtaining|\[notice\]|━|$)")
@@ -70,7 +72,8 @@ class Installer:
                 stderr=subprocess.STDOUT, text=True, errors="replace",
                 cwd=self._log.parent, pass_fds=[self._lock]) as process:
             for line in process.stdout or ():
-                user.add_detail(line)
+                if not line.startswith(_COMPLAINTS):
+                    user.add_detail(line)
                 user.advance(line.startswith(_BEGINS_PACKAGE))
                 lines.append(line)
         with self._log.open("a", encoding="utf-8") as log:

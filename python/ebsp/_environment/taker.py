@@ -181,7 +181,7 @@ class _Environment:
         """Returns the packages that the index does not give. An installer
         stops at the first of them, so the list is split there."""
         lacking: list[str] = []
-        lists = [names]
+        lists, n_all = [names], len(names)
         while lists:
             names = lists.pop()
             pins = [f"{x}=={self._wish['packages'][x]['version']}"
@@ -192,6 +192,7 @@ class _Environment:
             if result is Result.LACKS:
                 lacking.append(installer.find_lacking(names))
                 at = names.index(lacking[-1])
+                user.reach(n_all - sum(map(len, lists)) - len(names) + 1)
                 lists += names[:at], names[at + 1:]
         return lacking
 

@@ -68,9 +68,13 @@ def begin(doing: str, total: int = 0) -> None:
     _began = time.monotonic()
 
 
-def advance(amount: int) -> None:
+def reach(done: int) -> None:
     global _done
-    _done += amount
+    _done = done
+
+
+def advance(amount: int) -> None:
+    reach(_done + amount)
 
 
 def add_detail(line: str) -> None:

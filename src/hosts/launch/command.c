@@ -79,7 +79,7 @@ describe_session(const struct process *p, struct texts *t)
     if (p->step == REMOTE_FETCH) {
         (void)str_printf(t->here, sizeof t->here, "%s/files/%s", all->run,
                          p->host);
-        t->parent[0] = "--fetch";
+        t->parent[0] = all->has_run_failed ? "--fetch-failed" : "--fetch";
         t->parent[1] = t->here;
         t->parent[2] = remotes_get_folder(all, p->remote);
         t->parent[3] = p->remote->claim;

@@ -70,6 +70,7 @@ struct remotes {
     struct buf manifest;        /* of that folder, as a block */
     struct send_names left_out; /* of it, and a program may miss them */
     bool has_told_left_out;
+    bool has_run_failed;                  /* whose files are fetched */
     const char *send_limit, *fetch_limit; /* for send_limit_parse */
     char *run;                /* the run directory; NULL: there is none */
     struct send_run identity; /* of that run, or of this command */

@@ -301,10 +301,11 @@ tell_site(const struct run_files *f, const struct site *s)
 }
 
 void
-run_files_bring_home(struct run_files *f, uv_loop_t *loop)
+run_files_bring_home(struct run_files *f, uv_loop_t *loop, bool has_failed)
 {
     if (!f)
         return;
+    f->t->cluster.remotes->has_run_failed = has_failed;
     fflush(stdout); /* the result first, when both go to the same file */
     if (f->t->cluster.remotes->folder)
         fetch_all(f, loop);

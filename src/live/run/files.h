@@ -28,6 +28,7 @@ void run_files_watch_lead(struct run_files *f);
 void run_files_note_program(struct run_files *f, uint32_t rank);
 /* Runs the loop until the files are here; no worker may be left.  A run that a
  * signal has ended fetches nothing.  What fails is only a warning. */
-void run_files_bring_home(struct run_files *f, uv_loop_t *loop);
+void run_files_bring_home(struct run_files *f, uv_loop_t *loop,
+                          bool has_failed);
 
 #endif

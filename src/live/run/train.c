@@ -199,14 +199,14 @@ await_processes(struct running *r)
 
 /* The run is saved by now, so a signal may end a transfer and this process. */
 static void
-bring_files_home(struct running *r)
+bring_files_home(struct running *r, bool has_failed)
 {
     bool is_slow = r->t->cluster.remotes->folder && !r->t->signal;
 
     uv_timer_stop(&r->tick);
     for (size_t i = 0; is_slow && i < ARRAY_LEN(r->signal); i++)
         uv_signal_stop(&r->signal[i]);
-    run_files_bring_home(r->files, &r->loop);
+    run_files_bring_home(r->files, &r->loop, has_failed);
 }
 
 static bool
@@ -240,7 +240,7 @@ conclude(struct running *r, struct err *err)
                              r->workers, &r->log, err);
     }
     x = running_finish(r, err);
-    bring_files_home(r);
+    bring_files_home(r, x != 0);
     return x;
 }
 

@@ -5,12 +5,19 @@
 #include "base/fs.h"
 #include "base/mem.h"
 #include "base/str.h"
+#include "net/wire/frame.h"
 
+#include <errno.h>
+#include <glob.h>
+#include <inttypes.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
+
+/* Has a link to each link that was made for a copy. */
+#define LINKS "~/.cache/ebsp/links"
 
 static bool
 expand(const char *top, const char *rest, char to[PATH_MAX])
@@ -56,10 +63,46 @@ put_link(const char *name, const char *target)
         (void)unlink(part);
 }
 
+/* Its name in LINKS changes with its target, so one that the user has replaced
+ * has another. */
+static bool
+name_entry(const char *link, char to[PATH_MAX])
+{
+    char target[PATH_MAX], base[40];
+    ssize_t n = readlink(link, target, sizeof target);
+
+    return n > 0 &&
+           str_printf(base, sizeof base, "/%016" PRIx64 "%016" PRIx64,
+                      wire_hash(link, strlen(link)),
+                      wire_hash(target, (size_t)n)) &&
+           expand(LINKS, base, to);
+}
+
+void
+env_copy_drop_dead_links(void)
+{
+    char entry[PATH_MAX], fitting[PATH_MAX];
+    glob_t found = {0};
+
+    if (expand(LINKS, "/*", entry))
+        (void)glob(entry, 0, NULL, &found);
+    for (size_t i = 0; i < found.gl_pathc; i++) {
+        char link[PATH_MAX] = "";
+
+        if (readlink(found.gl_pathv[i], link, sizeof link - 1) < 0 ||
+            access(link, F_OK) == 0 || errno != ENOENT)
+            continue;
+        if (name_entry(link, fitting) && !strcmp(fitting, found.gl_pathv[i]))
+            (void)unlink(link);
+        (void)unlink(found.gl_pathv[i]);
+    }
+    globfree(&found);
+}
+
 void
 env_copy_link(const json_t *copy, struct buf *notes)
 {
-    char name[PATH_MAX], target[PATH_MAX];
+    char name[PATH_MAX], target[PATH_MAX], entry[PATH_MAX];
     const char *key;
     json_t *place;
 
@@ -68,13 +111,16 @@ env_copy_link(const json_t *copy, struct buf *notes)
         if (!expand(key, "", name) ||
             !expand(get_path(copy), json_string_value(place), target))
             continue;
-        if (is_hosts_own(name, target))
+        if (is_hosts_own(name, target)) {
             buf_addf(notes,
                      "this host has its own %s, which a program finds under "
                      "that name; what --send has sent is in %s\n",
                      key, target);
-        else
-            put_link(name, target);
+            continue;
+        }
+        put_link(name, target);
+        if (name_entry(name, entry))
+            put_link(entry, name);
     }
 }
 

@@ -21,6 +21,8 @@ struct buf;
 /* Makes the links where this user may.  A name that the host uses for something
  * of its own adds a line to `notes`. */
 void env_copy_link(const json_t *copy, struct buf *notes);
+/* Removes those of earlier runs whose targets have left their copies. */
+void env_copy_drop_dead_links(void);
 /* Sets EBSP_COPY and EBSP_COPY_OF to `path` and `top`. */
 void env_copy_export(const json_t *copy);
 /* Returns the word of a command, or the value of a variable, for this host.  An

@@ -12,6 +12,8 @@ struct send_request;
 
 /* Has the manifest during a transfer, which may break off. */
 #define COPY_NEXT_RECORD SEND_RECORD "-next"
+/* This empty file says that the run of the owner has failed. */
+#define COPY_FAILED SEND_RECORD "-failed"
 
 /* ---- copy.c -------------------------------------------------------------- */
 

@@ -10,6 +10,7 @@
  *   a byte for each; 1: wanted --->
  *                              <---   each wanted file, in blocks
  *   a byte for each; 1: here   --->   frees the copy, if nothing is left
+ *   and 1 if the run failed
  *                              <-->   questions about the owners of the copies
  *
  * An empty block ends a file early: it has changed since it was offered.
@@ -76,6 +77,7 @@ struct fetch_task {
     const char *here;  /* the folder that gets the files; it is made for them */
     const char *there; /* the folder on the host */
     const char *claim; /* the name of the run's claim on it */
+    bool has_failed;   /* the run */
     struct send_limit limit;
     /* A command that runs "tar" in that folder, and lacks tar's further
      * arguments.  The user is told how to get with it what stays there. */

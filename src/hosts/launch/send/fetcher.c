@@ -210,7 +210,9 @@ confirm(struct fetcher *f)
 {
     for (size_t i = 0; i < f->offer.n; i++)
         f->wanted.data[i] = (char)(f->offer.v[i].fate == FETCH_COMES);
-    if (send_write_block(f->to, f->wanted.data, f->offer.n, NULL) == 0)
+    if (f->task->has_failed)
+        buf_u8(&f->wanted, 1);
+    if (send_write_block(f->to, f->wanted.data, f->wanted.len, NULL) == 0)
         (void)send_owner_answer_all(f->from, f->to, NULL);
 }
 
@@ -258,7 +260,7 @@ fetch_take(const struct fetch_task *t, int from, int to,
                         .from = from,
                         .to = to,
                         .root = open(t->here, SEND_OPEN_FOLDER),
-                        .wanted = BUF_INIT(SEND_MAX_FILES),
+                        .wanted = BUF_INIT(SEND_MAX_FILES + 1),
                         .result = result};
     int r;
 

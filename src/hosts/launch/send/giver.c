@@ -7,6 +7,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/str.h"
+#include "core/job/env/copy.h"
 #include "hosts/launch/send/copy.h"
 #include "hosts/launch/send/place.h"
 
@@ -142,7 +143,7 @@ give(struct giver *g, struct err *err)
 static int
 note_arrivals(struct giver *g)
 {
-    struct buf has_come = BUF_INIT(SEND_MAX_FILES);
+    struct buf has_come = BUF_INIT(SEND_MAX_FILES + 1);
     struct record *all = &g->copy.record;
     int r = send_read_block(g->in, &has_come, NULL);
 
@@ -154,6 +155,8 @@ note_arrivals(struct giver *g)
         else if (f && S_ISLNK(f->mode))
             f->origin = RECORD_IGNORED;
     }
+    if (r == 0 && has_come.len > g->offer.n)
+        (void)mknodat(g->copy.root, COPY_FAILED, S_IFREG | 0600, 0);
     buf_release(&has_come);
     all->is_fetched = true;
     return r == 0 ? record_write(all, g->copy.path, SEND_RECORD, NULL) : -1;
@@ -178,6 +181,7 @@ free_copy(struct giver *g)
         copies_open(&all, NULL, g->in, g->out, NULL) == 0)
         copies_tidy(&all, NULL);
     copies_release(&all);
+    env_copy_drop_dead_links();
 }
 
 /* ---- the request --------------------------------------------------------- */

@@ -193,6 +193,18 @@ is_unlisted_result(const struct record_file *f, const struct send_request *q,
            f->changed_ns >= now_ns - SLACK_NS - (q->now_ns - q->run.begun_ns);
 }
 
+/* No later program is to go on from them.  They have come home, and only a
+ * folder that the user has named may have had them before. */
+static void
+remove_leftovers(struct copy *c)
+{
+    if (c->number == 0 || !fs_has(c->path, COPY_FAILED))
+        return;
+    for (size_t i = 0; i < c->record.n; i++)
+        if (c->record.v[i].origin == RECORD_FETCHED)
+            copy_remove(c, c->record.v[i].name);
+}
+
 static int
 change_run(struct copy *c, const struct send_request *q, struct err *err)
 {
@@ -200,6 +212,7 @@ change_run(struct copy *c, const struct send_request *q, struct err *err)
 
     if (copy_has(c, RECORD_UNFETCHED) && keep_unfetched(c, err) != 0)
         return -1;
+    remove_leftovers(c);
     for (size_t i = 0; i < c->record.n; i++) {
         struct record_file *f = &c->record.v[i];
 
@@ -241,6 +254,7 @@ takeover_begin(struct copies *all, const struct send_request *q, bool *is_own,
                         : take_free(all, q->there, err);
     if (!c || (!*is_own && change_run(c, q, err) != 0))
         return NULL;
+    (void)unlinkat(c->root, COPY_FAILED, 0);
     c->record.owner = q->run.owner;
     c->record.number = c->number;
     c->record.is_fetched = false;
