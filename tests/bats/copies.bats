@@ -113,7 +113,7 @@ count_bases() { find "$cache" -name base | wc -l; }
 # bats test_tags=extra
 @test "the files of a failed run come home, and no later run finds them" {
     whole 0 first 'echo kept >data'
-    whole 1 bad 'mkdir out; echo bad >out/log; echo changed >>base; exit 1'
+    whole 1 bad 'mkdir out; echo bad >out/log; echo changed >>base; touch data; exit 1'
     whole 0 good 'test ! -e out; mkdir out; echo good >>out/log; cp data seen; wc -c <base >size'
     [ "$(cat {bad,good}/files/127.0.0.1/out/log good/files/127.0.0.1/{seen,size})" = $'bad\ngood\nkept\n100000' ]
 }

@@ -31,6 +31,16 @@ def test_the_cards_of_wsl_are_found_outside_of_the_path(tmp_path, monkeypatch):
     assert builds.find_cards("none").kind == "cpu"
 
 
+@pytest.mark.parametrize("smi", ["", "exit 9"])
+def test_a_host_without_a_card_gets_no_build_for_one(tmp_path, monkeypatch,
+                                                     smi):
+    write_program(tmp_path / ("nvidia-smi" if smi else "other"), smi)
+    monkeypatch.setenv("PATH", str(tmp_path))
+    monkeypatch.setattr(builds, "_WSL", str(tmp_path))
+    monkeypatch.setattr(builds, "_has_nvidia_device", bool)
+    assert builds.find_cards("CUDA_VISIBLE_DEVICES").kind == "cpu"
+
+
 def test_the_index_of_pytorch_follows_a_mirror(tmp_path, monkeypatch):
     for folder, version in (("mirror", "9.0"), ("whl", "9.0+cu126"),
                             ("whl/cu126", "9.0+cu126")):

@@ -9,18 +9,15 @@ from ebsp._environment.builds import Cards
 from ebsp._host import failures, variables
 
 
-@pytest.mark.parametrize("cards, users, is_default, first", [
-    (Cards(), "cu130", True, ["cpu", ""]),
-    (Cards(), "cpu", True, [""]),
-    (Cards(580, (8.6,)), "cu130", True, ["", "cu130"]),
-    (Cards(580, (8.6,)), "cu126", False, ["cu126"]),
-    (Cards(580, (6.1,)), "cu130", True, ["cu126", "cu124"]),
-    (Cards(550, (8.9,)), "cu130", True, ["cu129", "cu128", "cu126"]),
-    (Cards(470, (7.0,)), "cpu", False, ["cu118", ""]),
-    (Cards(575, (12.0,)), "cu126", False, ["cu129", "cu128", ""]),
-    (Cards(rocm="rocm7.1"), "cu130", True, ["rocm7.1"])])
-def test_the_builds_for_a_card(cards, users, is_default, first):
-    assert cards.list_builds(users, is_default)[:len(first)] == first
+@pytest.mark.parametrize("cards, users, tried", [
+    (Cards(), "cu130", "cpu"),
+    (Cards("cu", cuda=13), "cu126", "cu126 cu130 cu129 cu118"),
+    (Cards("cu", cuda=12), "cu130", "cu129 cu126 cu118"),
+    (Cards("cu", cuda=11), "cpu", "cu118"),
+    (Cards("rocm"), "cu130", "rocm10.1 rocm7.2")])
+def test_the_builds_for_a_card(cards, users, tried):
+    offered = "cpu cu118 cu126 cu126.full cu129 cu130 rocm7.2 rocm10.1"
+    assert cards.choose(["", *offered.split()], users) == tried.split()
 
 
 @pytest.fixture

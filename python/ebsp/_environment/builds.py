@@ -10,6 +10,7 @@ import os
 import re
 import shutil
 import subprocess
+from pathlib import Path
 from typing import Iterable, NamedTuple
 
 from . import user
@@ -18,6 +19,7 @@ INDEX = "https://download.pytorch.org/whl/"
 
 _HIDDEN = "none"  # see find_cards
 _KINDS = {"CUDA": "cu", "HIP": "rocm", "ROCR": "rocm", "ZE": "xpu"}
+_NO_CARD = 6, 9  # exit statuses of nvidia-smi: it finds none, or no driver
 _WSL = "/usr/lib/wsl/lib"  # which the PATH of ssh lacks
 
 # A card that another program has filled is no fault of the build.
@@ -89,15 +91,24 @@ class Cards(NamedTuple):
             "install it in any environment of the host")
 
 
+def _has_nvidia_device() -> bool:
+    """The first two are those of its driver and of WSL."""
+    return any(map(os.path.exists, ("/dev/nvidiactl", "/dev/dxg"))) or any(
+        x.read_text() == "0x10de\n"
+        for x in Path("/sys/bus/pci/devices").glob("*/vendor"))
+
+
 def _ask_nvidia(smi: str) -> Cards:
     answer = subprocess.run(
         [smi, "-q"], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT, text=True, errors="replace", check=False)
     cuda = re.search(r"^CUDA .*Version *: *(\d+)", answer.stdout, re.MULTILINE)
+    if answer.returncode in _NO_CARD and not _has_nvidia_device():
+        return Cards()  # it shares its software with hosts that have cards
     if answer.returncode or not cuda:
         user.fail("nvidia-smi cannot tell its cards: restart the host if its "
-                  "driver was updated, or else install that anew; without a "
-                  "card, give --env CUDA_VISIBLE_DEVICES=", answer.stdout)
+                  "driver was updated, or else install that anew",
+                  answer.stdout)
     return Cards("cu", "CUDA_VISIBLE_DEVICES", int(cuda[1]), tuple(
         re.findall(r"Product Name *: *(.*)", answer.stdout)))
 
@@ -110,5 +121,8 @@ def find_cards(variable: str) -> Cards:
         return Cards()
     kind = _KINDS.get(variable.partition("_")[0], "cpu")
     smi = shutil.which("nvidia-smi") or shutil.which("nvidia-smi", path=_WSL)
-    return (_ask_nvidia(smi) if smi and kind in ("cu", "cpu")
+    if smi and kind in ("cu", "cpu"):
+        return _ask_nvidia(smi)
+    # --env sets the variable on all hosts.
+    return (Cards() if kind == "cu" and not _has_nvidia_device()
             else Cards(kind, variable))

@@ -70,6 +70,11 @@ class Package:
         return not (self._origin or self.is_editable)
 
     @property
+    def is_built_for_torch(self) -> bool:
+        return ".so," in self.read("RECORD") and "torch" in map(
+            name_requirement, self.requirements)
+
+    @property
     def project(self) -> Path:
         """The folder from which an editable package was installed."""
         path = unquote(urlparse(self._origin.get("url", "")).path)

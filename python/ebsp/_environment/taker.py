@@ -220,7 +220,7 @@ class _Environment:
             for name, x in list_packages([site]).items():
                 if (name in left and x.version == wished[name]["version"]
                         and x.is_of_index and not x.is_of_conda
-                        and x.read("RECORD")):
+                        and x.read("RECORD") and not x.is_built_for_torch):
                     self._link(x)
                     del left[name]
         return list(left)
@@ -345,7 +345,8 @@ class _Environment:
                     installed.add(build)
                     yield True
                 yield False
-        if not is_default or self._cards.kind == "cpu":
+        if self._cards.kind == "cpu" or (self._cards.kind == "cu"
+                                         and not is_default):
             yield self._install_build(installer, "", list(versions),
                                       False) is Result.DONE
 

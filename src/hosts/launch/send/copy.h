@@ -12,7 +12,7 @@ struct send_request;
 
 /* Has the manifest during a transfer, which may break off. */
 #define COPY_NEXT_RECORD SEND_RECORD "-next"
-/* This empty file says that the run of the owner has failed. */
+/* A record of what the owner's run has created, if that has failed. */
 #define COPY_FAILED SEND_RECORD "-failed"
 
 /* ---- copy.c -------------------------------------------------------------- */

@@ -139,6 +139,28 @@ give(struct giver *g, struct err *err)
 
 /* ---- the end ------------------------------------------------------------- */
 
+/* The stored record still tells what the copy had before the run.  A sent file
+ * can be sent again. */
+static void
+note_leftovers(const struct copy *c)
+{
+    struct record before, made = {.v = mem_alloc(c->record.n, sizeof *made.v)};
+
+    record_read(&before, c->path, SEND_RECORD);
+    for (size_t i = 0; made.v && i < c->record.n; i++) {
+        const struct record_file *f = &c->record.v[i];
+        const struct record_file *old = record_find(&before, f->name);
+
+        if (f->origin == RECORD_FETCHED &&
+            (!old || old->origin == RECORD_SPARE))
+            made.v[made.n++] = *f;
+    }
+    if (made.n > 0 && before.owner.pid)
+        (void)record_write(&made, c->path, COPY_FAILED, NULL);
+    mem_free(made.v);
+    record_release(&before);
+}
+
 /* Libraries make links in every run, so these alone do not keep a copy. */
 static int
 note_arrivals(struct giver *g)
@@ -156,7 +178,7 @@ note_arrivals(struct giver *g)
             f->origin = RECORD_IGNORED;
     }
     if (r == 0 && has_come.len > g->offer.n)
-        (void)mknodat(g->copy.root, COPY_FAILED, S_IFREG | 0600, 0);
+        note_leftovers(&g->copy);
     buf_release(&has_come);
     all->is_fetched = true;
     return r == 0 ? record_write(all, g->copy.path, SEND_RECORD, NULL) : -1;

@@ -365,7 +365,9 @@ name_outer_targets(const struct listing *l, struct send_names *to)
             !str_printf(link, sizeof link, "%s/%s", l->dir, f->name) ||
             !realpath(link, target) ||
             (*f->target != '/' &&
-             (find_holder(l, target) || is_in_hub_store(target))))
+             (find_holder(l, target) ||
+              (is_in_hub_store(target) &&
+               !strstr(find_holder(l, link), "/snapshots")))))
             continue;
         (void)str_printf(link, sizeof link, "the target of the link %s",
                          f->name);

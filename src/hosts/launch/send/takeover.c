@@ -193,16 +193,18 @@ is_unlisted_result(const struct record_file *f, const struct send_request *q,
            f->changed_ns >= now_ns - SLACK_NS - (q->now_ns - q->run.begun_ns);
 }
 
-/* No later program is to go on from them.  They have come home, and only a
- * folder that the user has named may have had them before. */
+/* No later program is to go on from them.  They have come home. */
 static void
 remove_leftovers(struct copy *c)
 {
-    if (c->number == 0 || !fs_has(c->path, COPY_FAILED))
-        return;
-    for (size_t i = 0; i < c->record.n; i++)
-        if (c->record.v[i].origin == RECORD_FETCHED)
+    struct record made;
+
+    record_read(&made, c->path, COPY_FAILED);
+    for (size_t i = 0; c->number > 0 && i < c->record.n; i++)
+        if (c->record.v[i].origin == RECORD_FETCHED &&
+            record_find(&made, c->record.v[i].name))
             copy_remove(c, c->record.v[i].name);
+    record_release(&made);
 }
 
 static int
