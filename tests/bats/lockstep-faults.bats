@@ -111,7 +111,7 @@ counts() {
 
 # bats test_tags=versions
 @test "after the loss of all workers the run goes on from its checkpoint" {
-    order die 0 18 # the only worker hears a step later that a checkpoint is due
+    order die 0 17
     trains 0 -n 1 --set checkpoint_every=0.8
     stderr_has "all workers were lost"
     counts 360 0

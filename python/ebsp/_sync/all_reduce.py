@@ -7,7 +7,7 @@ import math
 from time import monotonic
 from typing import Any, Callable, Protocol
 
-from .. import _abi
+from .. import _abi, _process
 from .._data.epochs import Epochs
 from .._group.cuts import Cut
 from .._group.group import Group, Result
@@ -44,6 +44,8 @@ class AllReduce:
         self._losses: list[float] = []
         self._link = LinkWatch(group, passes)
         self._called_at = -math.inf
+        self._is_near = _process.is_near()
+        self._is_answer_due = False
 
     def add_loss(self, loss: float) -> None:
         """The next step reports the mean of these."""
@@ -96,6 +98,13 @@ class AllReduce:
         self._passes.end_step()
         self._group.call_ahead(n_batches, settle, **call)
 
+    def end_step(self) -> None:
+        """Within the coordinator's machine the answer to the only member has
+        come during the optimizer's step, so that need not lag."""
+        if self._is_answer_due:
+            self._is_answer_due = False
+            self._group.catch_up()
+
     def _collect(self, call: dict[str, Any]) -> Result:
         """A member that has become the only one during its pass has pushed its
         gradients, and needs the run's sum."""
@@ -107,6 +116,7 @@ class AllReduce:
                 and group.may_answer_itself()):
             result = group.answer_itself(len(cuts), self._link.check_latency,
                                          **call)
+            self._is_answer_due = self._is_near
         else:
             result = group.call(**call)
             if group.size == 1:

@@ -216,6 +216,7 @@ class LocalSteps:
     # ---- the places where all members are ----
 
     def between_steps(self, begins_iteration: bool = False) -> None:
+        self._all_reduce.end_step()
         self._note_change()
         self._end_overlap_if_due()
         if self.is_on and self._has_moved:
