@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "cmd/cmd.h"
+#include "core/job/env/copy.h"
 #include "hosts/launch/jump.h"
 #include "hosts/launch/piped.h"
 #include "hosts/launch/send/bundle.h"
@@ -109,6 +110,14 @@ limit_silence(void)
     send_set_patience(SEND_PATIENCE_S);
 }
 
+/* Follows a transfer with this result, which may have emptied a copy. */
+static int
+drop_dead_links(int result)
+{
+    env_copy_drop_dead_links();
+    return result;
+}
+
 static int
 run_receiver(const char *const *arg, int *status, struct err *err)
 {
@@ -118,7 +127,7 @@ run_receiver(const char *const *arg, int *status, struct err *err)
     if (worker_echo(err) != 0)
         return -1;
     limit_silence();
-    return send_run_receiver(STDIN_FILENO, STDOUT_FILENO, err);
+    return drop_dead_links(send_run_receiver(STDIN_FILENO, STDOUT_FILENO, err));
 }
 
 static int
@@ -154,7 +163,7 @@ run_giver(const char *const *arg, int *status, struct err *err)
     *status = 0;
     greet();
     limit_silence();
-    return fetch_run_giver(STDIN_FILENO, STDOUT_FILENO, err);
+    return drop_dead_links(fetch_run_giver(STDIN_FILENO, STDOUT_FILENO, err));
 }
 
 static int

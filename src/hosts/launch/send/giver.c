@@ -7,7 +7,6 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/str.h"
-#include "core/job/env/copy.h"
 #include "hosts/launch/send/copy.h"
 #include "hosts/launch/send/place.h"
 
@@ -203,7 +202,6 @@ free_copy(struct giver *g)
         copies_open(&all, NULL, g->in, g->out, NULL) == 0)
         copies_tidy(&all, NULL);
     copies_release(&all);
-    env_copy_drop_dead_links();
 }
 
 /* ---- the request --------------------------------------------------------- */

@@ -10,7 +10,6 @@
 #include "base/fs.h"
 #include "base/mem.h"
 #include "base/str.h"
-#include "core/job/env/copy.h"
 #include "hosts/launch/send/copy.h"
 #include "hosts/launch/send/place.h"
 #include "hosts/launch/send/request.h"
@@ -324,7 +323,6 @@ finish(struct receiver *r, struct err *err)
         return -1;
     (void)unlinkat(c->root, COPY_NEXT_RECORD, 0);
     copies_tidy(&r->all, c);
-    env_copy_drop_dead_links();
     outwait_coarse_times(c->root);
     return 0;
 }
